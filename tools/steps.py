@@ -101,7 +101,12 @@ GATE = [
     Step("lanes", Tests("tsan", "//cluster/transport/... //server/rpc/..."), minutes=1),
     Step("asan", Tests("asan", tags="-noasan,-gate,-manual,-external"), minutes=45),
     Step("gcc", Tests("opt", "//... -//bench/...", f"{ORDINARY},-external"), minutes=18),
-    Step("console", process_tests("console", "console_orders", "prometheus", "etcd_import"), "test looks", minutes=5),
+    Step(
+        "console",
+        process_tests("console", "console_data", "console_orders", "prometheus", "etcd_import"),
+        "test looks",
+        minutes=7,
+    ),
     Step("h2spec", partial(with_go_program, installer="tools/h2spec/install.sh"), "test go", minutes=1,
          tests=process_tests("h2spec")),
     Step("porcupine", partial(with_go_program, installer="tests/porcupine/install.sh"), "test go partitions", minutes=1,

@@ -4,8 +4,11 @@
 const NAMES = {'\n': '\\n', '\t': '\\t', '\r': '\\r', '\\': '\\\\'};
 const BYTES = {n: 10, t: 9, r: 13, 0: 0, '\\': 92, '"': 34, "'": 39};
 
-// Those that have names, and those that would turn the text around them.
-const SPECIAL = /[\n\t\r\\\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g;
+// These would turn the text around them.
+const BIDI_CONTROLS = /[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/;
+const SPECIAL = new RegExp(String.raw`[\n\t\r\\]|${BIDI_CONTROLS.source}`, 'g');
+
+export const reordersText = (text) => BIDI_CONTROLS.test(text);
 
 const hexOf = (bytes) => Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
 export const fromBase64 = (text) => Uint8Array.from(atob(text), (char) => char.charCodeAt(0));

@@ -2,7 +2,7 @@
 //
 // A page is a function that takes its place in the document and returns another, which is called without a topic whenever
 // the page is shown, and with each topic that has changed (store.js) while it is. What was typed there stays. The address
-// of a page is #NAME or #NAME/ARGUMENT.
+// of a page is #NAME, #NAME/ARGUMENT or #NAME/ARGUMENT?PARAMETERS.
 //
 // Read next: store.js, dom.js, listing.js, locks.js as an example of a page, server/http/routes.h.
 import {actors} from './actors.js';
@@ -11,6 +11,7 @@ import {h} from './dom.js';
 import {events} from './events.js';
 import {showHealth} from './health.js';
 import {keys} from './keys.js';
+import {keyspace} from './keyspace.js';
 import {keyspaces} from './keyspaces.js';
 import {lease, leases, locks} from './locks.js';
 import {members} from './members.js';
@@ -19,22 +20,27 @@ import {overview} from './overview.js';
 import {placement} from './placement.js';
 import {canMonitor, identify, logOut, watch} from './session.js';
 import {shards} from './shards.js';
+import {statePool} from './state_pool.js';
 import {follow, store} from './store.js';
+import {topic as durableTopic} from './topic.js';
 import {trace, traces} from './traces.js';
 import {virtual} from './virtual.js';
 import {virtualActor} from './virtual_actor.js';
 import {virtualType} from './virtual_type.js';
 
 // The first page of a group is in the header, and those with a `tab` are below it. A `granted` page needs no monitor
-// permission. A page `about` its argument is made anew for each one.
+// permission. A page `about` its argument is made anew for each address. `parameters` names those that it takes.
 const PAGES = {
   overview: {group: 'Overview', make: overview},
   virtual: {group: 'Actors', make: virtual, granted: true},
   type: {group: 'Actors', make: virtualType, granted: true, about: true},
   actor: {group: 'Actors', make: virtualActor, granted: true, about: true},
-  keys: {group: 'Keys', tab: 'Native keys', make: keys, granted: true},
-  keyspaces: {group: 'Keys', tab: 'etcd keyspaces', make: keyspaces},
-  messaging: {group: 'Messaging', make: messaging},
+  keys: {group: 'Keys', tab: 'Native keys', make: keys, granted: true, parameters: ['key']},
+  keyspaces: {group: 'Keys', tab: 'etcd keyspaces', make: keyspaces, granted: true},
+  keyspace: {group: 'Keys', make: keyspace, granted: true, about: true, parameters: ['prefix', 'page', 'key']},
+  messaging: {group: 'Messaging', make: messaging, granted: true},
+  topic: {group: 'Messaging', make: durableTopic, granted: true, about: true, parameters: ['from', 'record']},
+  pool: {group: 'Messaging', make: statePool, granted: true, about: true, parameters: ['path', 'page']},
   locks: {group: 'Locks', tab: 'Locks', make: locks, granted: true},
   leases: {group: 'Locks', tab: 'Leases', make: leases, granted: true},
   lease: {group: 'Locks', make: lease, granted: true, about: true},
@@ -87,16 +93,24 @@ function showUser() {
   watch(user, reportSessionError);
 }
 
+// A question mark belongs to the argument unless one of the page's parameters follows, since a key may contain one.
+function splitOffQuery(text, {parameters = []}) {
+  const [, argument, query] = /^(.*)\?([^?]*)$/s.exec(text) ?? [];
+  return parameters.some((name) => query?.startsWith(`${name}=`)) ? [argument, query] : [text, ''];
+}
+
+// Returns the page's name, its argument and its query string.
 function readAddress() {
   const [, name, rest] = /^#?([^/]*)\/?(.*)$/s.exec(location.hash);
   if (Object.hasOwn(PAGES, name) && (rest || !PAGES[name].about)) {
+    const [argument, query] = splitOffQuery(rest, PAGES[name]);
     try {
-      return [name, decodeURIComponent(rest)];
+      return [name, decodeURIComponent(argument), query];
     } catch {
-      return [name, rest];
+      return [name, argument, query];
     }
   }
-  return [canMonitor(user) ? 'overview' : 'keys', ''];
+  return [canMonitor(user) ? 'overview' : 'keys', '', ''];
 }
 
 function showLinks(name) {
@@ -109,19 +123,19 @@ function showLinks(name) {
 }
 
 function go() {
-  const [name, argument] = readAddress();
+  const [name, argument, query] = readAddress();
   const page = PAGES[name];
   document.title = `${page.about ? argument : page.tab ?? page.group} · Troupe`;
   document.querySelector('dialog')?.close();
   showLinks(name);
-  if (!made[name] || (page.about && made[name].argument !== argument)) {
+  if (!made[name] || (page.about && (made[name].argument !== argument || made[name].query !== query))) {
     const place = h('div', {id: name});
     const make = page.granted || canMonitor(user) ? page.make : notPermitted;
-    made[name] = {place, argument, update: make(place, user, argument)};
+    made[name] = {place, argument, query, update: make(place, user, argument, new URLSearchParams(query))};
   }
   if (!made[name].place.isConnected) main.replaceChildren(made[name].place);
   update = made[name].update;
-  update(undefined, argument);
+  update(undefined, argument, new URLSearchParams(query));
 }
 
 function setTheme(chosen) {

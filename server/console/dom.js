@@ -65,8 +65,11 @@ export const unreachable = (nodes) => nodes.length > 0 && h('p', {class: 'bad'},
 export const figures = (...pairs) => h('dl', {class: 'figures'},
   pairs.filter(Boolean).map(([name, value]) => h('div', null, h('dt', null, name), h('dd', null, value))));
 
-// The address of a page with its argument, as console.js reads it.
-export const href = (page, argument) => `#${page}/${encodeURIComponent(argument).replace(/%2F|%3A/g, decodeURIComponent)}`;
+// The address of a page with its argument and its parameters, as console.js reads it.
+export function href(page, argument, parameters = {}) {
+  const query = String(new URLSearchParams(parameters));
+  return `#${page}/${encodeURIComponent(argument)}${query && `?${query}`}`.replace(/%2F|%3A/g, decodeURIComponent);
+}
 export const link = (page, argument, text = argument) => h('a', {class: 'mono', href: href(page, argument)}, text);
 // Takes the links to the pages above this one, and then its title.
 export const heading = (...parts) => h('div', {class: 'heading'},

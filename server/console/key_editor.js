@@ -34,22 +34,42 @@ function valueField(initial, fail) {
 }
 
 // `says` is the status line for what happens while the editor is hidden. `changed` is called when a key has come or gone.
-export function keyEditor(says, changed) {
+// `opened` gets the stored key that the editor now shows, or null if the user has deleted it or begun a new one.
+export function keyEditor(says, changed, opened) {
   const element = h('section', {id: 'editor', hidden: true});
   let noteChange = () => {};
+  let shownKey = null;  // as inUrl writes it
+  let unsaved = false;
+  let openings = 0;  // only the latest one is shown
 
   // Shows a key, and below it the words `said`.
   async function open(key, said = '') {
+    const opening = ++openings;
+    tell(says, '');
     try {
       const response = await fetch(keyPath(key));
       if (!response.ok) throw new Error((await response.text()).trim());
       const ttl = response.headers.get('Troupe-Ttl-Ms');
-      edit(key, {value: new Uint8Array(await response.arrayBuffer()), tag: response.headers.get('ETag'),
+      const value = new Uint8Array(await response.arrayBuffer());
+      if (opening !== openings) return;
+      edit(key, {value, tag: response.headers.get('ETag'),
         end: ttl ? Date.now() + Number(ttl) : null, lease: response.headers.get('Troupe-Lease')}, said);
-      tell(says, '');
     } catch (error) {
-      tell(says, error.message, 'bad');
+      if (opening === openings) tell(says, error.message, 'bad');
     }
+  }
+
+  function close() {
+    ++openings;
+    unsaved = false;
+    element.hidden = true;
+  }
+
+  // Shows the key that the address names, or none for null. Unsaved work outlives a look at another folder or page.
+  function followAddress(key) {
+    if (unsaved && (key === null || inUrl(key) === shownKey)) return;
+    close();
+    if (key !== null) open(key);
   }
 
   // A key without a tag is a new one, and `key` is then only the beginning of its name.
@@ -78,7 +98,8 @@ export function keyEditor(says, changed) {
     }
     async function remove() {
       if (!(await confirmed('Delete', h('code', null, escaped(key)))) || !(await send('DELETE'))) return;
-      element.hidden = true;
+      close();
+      opened(null);
       changed();
       tell(says, `${escaped(key)} was deleted.`, 'good');
     }
@@ -96,7 +117,7 @@ export function keyEditor(says, changed) {
     };
     element.replaceChildren(
       h('h2', null, tag ? 'Edit key' : 'New key'),
-      h('form', {onsubmit: handler(save)},
+      h('form', {onsubmit: handler(save), oninput: () => (unsaved = true)},
         h('label', null, 'Key', name),
         h('label', {class: 'check'}, value.raw, 'Use escapes (\\n, \\xHH)'),
         h('label', {class: 'whole'}, 'Value', value.area),
@@ -107,6 +128,9 @@ export function keyEditor(says, changed) {
       outdated, result);
     tell(result, said, 'good');
     element.hidden = false;
+    unsaved = false;
+    shownKey = tag ? inUrl(key) : null;
+    opened(tag ? key : null);
     (tag ? value.area : name).focus();
     if (!tag) name.setSelectionRange(name.value.length, name.value.length);
   }
@@ -114,6 +138,7 @@ export function keyEditor(says, changed) {
   return {
     element,
     open,
+    followAddress,
     create: (prefix) => edit(prefix, {value: new Uint8Array(), tag: null, end: null, lease: null}),
     // Takes a watch event, with its key as inUrl writes it.
     noteChange: (key, event) => noteChange(key, event),

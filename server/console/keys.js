@@ -1,4 +1,5 @@
-// Browses the keys as folders. The page's argument is the prefix that is shown, with the escapes of bytes.js.
+// Browses the keys as folders. The page's argument is the prefix that is shown, and its parameter `key` is the key
+// that is open. Both have the escapes of bytes.js.
 import {escaped, fromBase64, inUrl, unescaped} from './bytes.js';
 import {ask, button, counted, h, href, link, quiet, show, span, statusLine, tell} from './dom.js';
 import {keyEditor} from './key_editor.js';
@@ -47,12 +48,13 @@ export function keys(place, {permissions}) {
   const entries = h('ul', {class: 'entries', id: 'found'});
   const count = quiet();
   const more = button('Load more', {class: 'more', hidden: true});
-  const editor = keyEditor(says, () => list());
+  const editor = keyEditor(says, () => list(), putInAddress);
   const live = liveSwitch({change: onChange, reload: refreshSoon});
 
   let wanted = new Uint8Array();
   let pages = 1;
   let shown = null;
+  let addressedKey = null;  // with escapes
   const search = (event) => {
     event.preventDefault();
     if (location.hash === href('keys', prefix.value)) start(prefix.value);
@@ -65,6 +67,25 @@ export function keys(place, {permissions}) {
     granted.length > 0 && h('p', {class: 'quiet', id: 'granted'}, 'You may read the keys that begin with ',
       granted.map((each, i) => [i > 0 && ', ', link('keys', each)])),
     says, crumbs, entries, count, more, live.element), editor.element);
+
+  // Setting location.hash would reload the folder, and scroll away from the key that was clicked.
+  function putInAddress(key) {
+    const text = key && escaped(key);
+    if (text === addressedKey || !place.isConnected) return;
+    addressedKey = text;
+    history.pushState(null, '', href('keys', escaped(wanted), key ? {key: text} : {}));
+  }
+
+  function openAddressedKey(text) {
+    let key = null;
+    try {
+      if (text) key = unescaped(text);
+    } catch (error) {
+      tell(says, error.message, 'bad');
+    }
+    addressedKey = key && escaped(key);
+    editor.followAddress(key);
+  }
 
   function entryOf({key, folder, ttl, leased}, from) {
     const name = escaped(key.subarray(key.length > from ? from : 0));
@@ -146,8 +167,9 @@ export function keys(place, {permissions}) {
     ++pages;
     list();
   });
-  // Whoever comes back finds the editor as it was left.
-  return (topic, argument) => {
-    if (topic === undefined) start(argument || (granted[0] ?? ''));
+  return (topic, argument, query) => {
+    if (topic !== undefined) return;
+    start(argument || (granted[0] ?? ''));
+    openAddressedKey(query.get('key'));
   };
 }

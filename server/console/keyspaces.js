@@ -1,17 +1,26 @@
-// The keyspaces of etcd's API. It shows none of their keys.
-import {api, bytesInUnitsOf, h, mono, number, period, quiet, table} from './dom.js';
+// The keyspaces of etcd's API. keyspace.js shows the keys of one.
+import {api, bytesInUnitsOf, h, link, number, period, quiet, table} from './dom.js';
 import {STORED_PACE, listing, pageOf} from './listing.js';
+import {canMonitor} from './session.js';
 
 const warned = (warn, text) => h('span', {class: warn && 'warn'}, text);
 
 const row = ({name, state, shard, revision, leases, bytes: size, settings}) => [
-  mono(name), warned(state !== 'OPEN', state.toLowerCase()), number(shard), number(revision), number(leases),
+  link('keyspace', name), warned(state !== 'OPEN', state.toLowerCase()), number(shard), number(revision), number(leases),
   warned(size >= 0.8 * settings.quota_bytes, bytesInUnitsOf(settings.quota_bytes, size)), bytesInUnitsOf(settings.quota_bytes),
   settings.history_ms > 0 ? period(settings.history_ms) : 'all'];
 
-export const keyspaces = (place) => pageOf(place, listing('etcd-keyspaces', 'etcd keyspaces', STORED_PACE, async (limit) => {
+const keyspaceListing = () => listing('etcd-keyspaces', 'etcd keyspaces', STORED_PACE, async (limit) => {
   const all = (await api('keyspaces')).keyspaces;
   return {more: all.length > limit, content: all.length > 0
     ? table(['Keyspace', 'State', '#Shard', '#Revision', '#Leases', '#Size', '#Quota', '#History'], all.slice(0, limit).map(row))
     : quiet('No keyspaces. Start the nodes with --etcd-listen, and write a key with an etcd client.')};
-}, quiet('Their keys are separate from the native keys. Read them with etcdctl.')));
+}, quiet('Their keys are separate from the native keys. Change them with etcdctl.'));
+
+export function keyspaces(place, user) {
+  if (canMonitor(user)) return pageOf(place, keyspaceListing());
+  place.append(h('section', null, h('h2', null, 'etcd keyspaces'),
+    user.keyspace && h('p', null, 'You may read the keyspace ', link('keyspace', user.keyspace.name), '.'),
+    quiet('Listing all keyspaces needs the monitor permission.')));
+  return () => {};
+}

@@ -1,6 +1,9 @@
-// Subscriptions, durable topics with their consumers' lag, worker pools and state pools. It shows no stored data.
-import {alarming, api, bytes, bytesInUnitsOf, counted, h, mono, number, period, quiet, table, unreachable} from './dom.js';
+// Subscriptions, durable topics with their consumers' lag, worker pools and state pools. Their data needs other
+// permissions than these listings, and is on the pages of topic.js and state_pool.js.
+import {alarming, api, bytes, bytesInUnitsOf, counted, h, href, link, mono, number, quiet, table, unreachable} from './dom.js';
 import {PACE, STORED_PACE, listing, pageOf, readPages} from './listing.js';
+import {canMonitor} from './session.js';
+import {byCursor, retention, storedFrom, topicSize} from './topic.js';
 
 const CONSUMERS = 10;
 
@@ -18,22 +21,14 @@ async function subscriptions(limit) {
     unreachable(found.unreachable_nodes)]};
 }
 
-// Whichever limit is reached first deletes the oldest messages.
-const retention = (topic) => [counted(topic.max_messages, 'message', 'messages'), Number(topic.max_age_ms) > 0 && period(topic.max_age_ms),
-  Number(topic.max_bytes) > 0 && bytesInUnitsOf(topic.max_bytes)].filter(Boolean).join(', ');
-
 // A row for each of the consumers that lag most. The first one also describes the topic.
 function topicRows(topic) {
-  const storedFrom = (sequence) => {
-    const count = BigInt(topic.last) + 1n - BigInt(BigInt(sequence) > BigInt(topic.first) ? sequence : topic.first);
-    return count > 0n ? count : 0n;
-  };
-  const consumers = topic.consumers.sort((a, b) => a.next - b.next);
-  const cells = consumers.slice(0, CONSUMERS).map((each) => [mono(each.name), number(each.next), number(storedFrom(each.next))]);
+  const consumers = topic.consumers.sort(byCursor);
+  const cells = consumers.slice(0, CONSUMERS).map((each) => [mono(each.name), number(each.next), number(storedFrom(topic, each.next))]);
   const remark = (text) => cells.push([h('span', {class: 'quiet'}, text), '', '']);
   if (consumers.length === 0) remark('none');
   if (consumers.length > CONSUMERS) remark(`and ${counted(consumers.length - CONSUMERS, 'other', 'others')}`);
-  const own = [mono(topic.topic), number(storedFrom(0)), topic.bytes === undefined ? '–' : bytesInUnitsOf(topic.max_bytes, topic.bytes), retention(topic)];
+  const own = [link('topic', topic.topic), number(storedFrom(topic, 0)), topicSize(topic), retention(topic)];
   return cells.map((consumer, i) => [...(i === 0 ? own : ['', '', '', '']), ...consumer]);
 }
 
@@ -58,13 +53,33 @@ async function workerPools(limit) {
 async function statePools(limit) {
   const {items, more} = await readPages('messaging/state_pools', 'pools', limit);
   const rows = items.sort(byName('pool')).map((each) =>
-    [mono(each.pool), number(each.version), bytesInUnitsOf(each.quota_bytes, each.bytes), bytesInUnitsOf(each.quota_bytes)]);
+    [link('pool', each.pool), number(each.version), bytesInUnitsOf(each.quota_bytes, each.bytes), bytesInUnitsOf(each.quota_bytes)]);
   return {more, content: [rows.length > 0 ? table(['Pool', '#Version', '#Size', '#Quota'], rows) : quiet('No state pools.')]};
 }
 
+function openByName(user) {
+  const name = h('input', {id: 'wanted', required: true, autocomplete: 'off', spellcheck: 'false'});
+  const open = (event) => {
+    event.preventDefault();
+    location.hash = href(event.submitter.value, name.value);
+  };
+  return h('section', {id: 'by-name'}, h('h2', null, 'Find a durable topic or a state pool'),
+    !canMonitor(user) && quiet('Listing them needs the monitor permission.'),
+    h('form', {role: 'search', onsubmit: open},
+      h('label', null, 'Name', name),
+      h('button', {type: 'submit', value: 'topic'}, 'Open topic'),
+      h('button', {type: 'submit', value: 'pool'}, 'Open state pool')));
+}
+
 // Each has its own refreshes, since the stored ones need a quorum.
-export const messaging = (place) => pageOf(place,
+const listings = () => [
   listing('topics', 'Durable topics', STORED_PACE, topics),
   listing('subscriptions', 'Subscriptions', PACE, subscriptions),
   listing('worker-pools', 'Worker pools', PACE, workerPools),
-  listing('state-pools', 'State pools', STORED_PACE, statePools));
+  listing('state-pools', 'State pools', STORED_PACE, statePools)];
+
+export function messaging(place, user) {
+  const update = pageOf(place, ...(canMonitor(user) ? listings() : []));
+  place.append(openByName(user));
+  return update;
+}

@@ -25,6 +25,7 @@ function summary(actor) {
   if (actor.suspended) status = h('span', {class: 'bad'}, 'suspended');
   return [
     figures(['Status', status], actor.durable && ['Backlog', alarming(actor.inbox?.size ?? 0, 'warn')],
+      actor.open_requests > 0 && ['Open requests', number(actor.open_requests)],
       actor.durable && ['Dead letters', alarming(actor.dead_letters, 'bad')], ['Host', actor.host || h('span', {class: 'bad'}, 'none')],
       ['Owner', actor.owner || 'none'], ['Shard', actor.shard], actor.durable && ['Version', number(actor.version)]),
     actor.suspended && h('p', {class: 'notice'}, actor.suspended),

@@ -28,7 +28,8 @@ function summary(type, admin) {
   return [
     figures(['Workers', workerCount(type)], ['Active', number(type.active)],
       ['Memory', bytes(type.hosts.reduce((sum, host) => sum + Number(host.active_bytes), 0))],
-      ...(type.durable ? [['Backlog', backlog], ['Dead letters', letters], ['Suspended', suspended]] : [])),
+      ...(type.durable ? [['Backlog', backlog], ['Dead letters', letters], ['Suspended', suspended]] : []),
+      type.retrying > 0 && ['Retrying', alarming(type.retrying, 'warn')]),
     type.hosts.length === 0 && noHostNotice(type, admin)];
 }
 

@@ -1,14 +1,19 @@
 """Chromium for the tests of the console."""
 
+import base64
+import hashlib
 import json
 import os
+import subprocess
 import time
 
 import node
+from https_client import HttpsCase
 from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
 
 # The least contrast that WCAG's level AA asks for.
 CONTRAST = 4.5
@@ -115,3 +120,22 @@ class BrowserCase(node.NodeTest):
         directory = directory or os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR")
         if directory:
             self.browser.save_screenshot(os.path.join(directory, f"{page}-{variant}.png"))
+
+
+class LoginCase(BrowserCase, HttpsCase):
+    """A node that requires TLS, and a browser that has not logged in yet."""
+
+    def setUp(self):
+        super().setUp()
+        self.start()
+        # Chromium trusts this one key, which spares it a certificate store.
+        export = ["openssl", "pkey", "-in", self.cert_file("n1.key"), "-pubout", "-outform", "der"]
+        public_key = subprocess.run(export, capture_output=True, check=True).stdout
+        digest = base64.b64encode(hashlib.sha256(public_key).digest()).decode()
+        self.start_browser("--ignore-certificate-errors-spki-list=" + digest)
+        self.page = self.url + "/"
+
+    def log_in(self, token):
+        field = self.find("#token")
+        field.clear()
+        field.send_keys(token, Keys.ENTER)

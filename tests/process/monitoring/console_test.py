@@ -3,8 +3,6 @@
 console_orders_test.py looks at every page of a cluster that runs an application.
 """
 
-import base64
-import hashlib
 import json
 import os
 import subprocess
@@ -16,8 +14,8 @@ from selenium.webdriver.common.keys import Keys
 
 import claims
 import node
-from browser_case import CONTRAST, POOR_CONTRASTS, BrowserCase
-from https_client import HttpsCase, samples
+from browser_case import CONTRAST, POOR_CONTRASTS, BrowserCase, LoginCase
+from https_client import samples
 
 from troupe.actor.v1 import actor_pb2, virtual_pb2
 from troupe.cluster.v1 import cluster_pb2, placement_pb2, placement_pb2_grpc
@@ -365,6 +363,7 @@ class JournalTest(BrowserCase):
         self.page = "http://%s/" % self.start_node("--shards=1").http_address
         self.start_browser()
         described = virtual_pb2.DescribeActorResponse(
+            open_requests=3,
             durable=True, inbox={}, outbox={"size": 2, "oldest_age_ms": 61_000}, journal={"first": 3, "last": 50},
             reminders=[{"name": "a"}, {"name": "b", "interval_ms": 90_000}, {"name": "c", "cron": "0 0 * * *", "zone": "UTC"}])
         journal = virtual_pb2.ReadEventsResponse(events=[
@@ -375,6 +374,7 @@ class JournalTest(BrowserCase):
             json_format.MessageToDict(each, including_default_value_fields=True, preserving_proto_field_name=True)
             for each in (described, journal)))
         self.find("#wanted").send_keys("cart:1", Keys.ENTER)
+        self.find("#summary .figures div", "Open requests\n3")
         self.find("#queues", "Outbox 2 1 min 1 s")
         for repeats in ("once", "every 1 min 30 s", "0 0 * * * (UTC)"):
             self.find("#reminders", repeats)
@@ -469,22 +469,7 @@ class MessagingTest(BrowserCase):
         self.assertFalse(more.is_displayed())
 
 
-class LoginTest(BrowserCase, HttpsCase):
-    def setUp(self):
-        super().setUp()
-        self.start()
-        # Chromium trusts this one key, which spares it a certificate store.
-        public_key = subprocess.run(["openssl", "pkey", "-in", self.cert_file("n1.key"), "-pubout", "-outform", "der"],
-                                    capture_output=True, check=True).stdout
-        self.start_browser("--ignore-certificate-errors-spki-list=" +
-                           base64.b64encode(hashlib.sha256(public_key).digest()).decode())
-        self.page = self.url + "/"
-
-    def log_in(self, token):
-        field = self.find("#token")
-        field.clear()
-        field.send_keys(token, Keys.ENTER)
-
+class LoginTest(LoginCase):
     def test_a_user_logs_in_and_out_and_is_sent_back_by_a_revocation(self):
         token = self.user("alice", "--monitor")
         self.browser.get(self.page + "#members")

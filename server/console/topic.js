@@ -1,0 +1,146 @@
+// One durable topic: its consumers and a page of its records, or a single `record`. The page begins at `from`, or shows
+// the newest records. It reads by sequence number and as no consumer, so it moves no cursor.
+import {fromBase64} from './bytes.js';
+import {dataSection, pager} from './data_section.js';
+import {alarming, api, bytes, bytesInUnitsOf, counted, dateTime, figures, h, heading, href, link, mono, number, period,
+  quiet, show, table} from './dom.js';
+import {STORED_PACE, listing, pageOf} from './listing.js';
+import {valueBlock, valuePreview} from './value.js';
+
+const RECORDS = 20n;
+
+const larger = (a, b) => (a > b ? a : b);
+const messagingLink = () => h('a', {href: '#messaging'}, 'Messaging');
+
+export const byCursor = (a, b) => Number(BigInt(a.next) - BigInt(b.next));
+export const topicSize = (info) => (info.bytes === undefined ? '–' : bytesInUnitsOf(info.max_bytes, info.bytes));
+
+// The number of stored records from this sequence number on.
+export function storedFrom(info, sequence) {
+  const first = larger(BigInt(sequence), BigInt(info.first));
+  return larger(0n, BigInt(info.last) + 1n - first);
+}
+
+// The number of records that retention deleted before the consumer had read them.
+const lostBy = (info, consumer) => larger(0n, BigInt(info.first) - BigInt(consumer.next));
+
+// Whichever limit is reached first deletes the oldest messages.
+export function retention(info) {
+  const limits = [counted(info.max_messages, 'message', 'messages')];
+  if (Number(info.max_age_ms) > 0) limits.push(period(info.max_age_ms));
+  if (Number(info.max_bytes) > 0) limits.push(bytesInUnitsOf(info.max_bytes));
+  return limits.join(', ');
+}
+
+function parseSequence(text) {
+  if (!/^[1-9]\d*$/.test(text)) throw new Error('A sequence number is a whole number from 1 on.');
+  return BigInt(text);
+}
+
+function consumerTable(info, limit) {
+  if (info.consumers.length === 0) return quiet('No consumers.');
+  const row = (consumer) => [
+    mono(consumer.name),
+    h('a', {href: href('topic', info.topic, {from: consumer.next})}, number(consumer.next)),
+    number(storedFrom(info, consumer.next)),
+    alarming(lostBy(info, consumer), 'bad'),
+    number(consumer.rewinds),
+  ];
+  const slowest = info.consumers.sort(byCursor).slice(0, limit);
+  return table(['Consumer', '#Next', '#Lag', '#Lost', '#Rewinds'], slowest.map(row));
+}
+
+// A response is limited in bytes, so a page of large records takes several.
+async function readRecords(name, from, last) {
+  const records = [];
+  let next = from;
+  while (records.length < RECORDS && next <= last) {
+    const missing = Number(RECORDS) - records.length;
+    const page = await api('messaging/records', {topic: name, from: next, max_messages: missing});
+    if (page.messages.length === 0) break;
+    records.push(...page.messages);
+    next = BigInt(page.next);
+  }
+  return records;
+}
+
+function recordRow(name, record) {
+  const data = fromBase64(record.data);
+  return [
+    h('a', {href: href('topic', name, {record: record.sequence})}, number(record.sequence)),
+    dateTime(record.time_ms),
+    record.subject && mono(record.subject),
+    bytes(data.length),
+    valuePreview(data),
+  ];
+}
+
+// `wanted` is null for the newest records.
+async function recordPage(name, wanted) {
+  const info = await api('messaging/topic', {topic: name});
+  const [first, last] = [BigInt(info.first), BigInt(info.last)];
+  const from = wanted === null ? larger(first, last + 1n - RECORDS) : parseSequence(wanted);
+  const records = await readRecords(name, from, last);
+  const newest = wanted !== null && href('topic', name);
+  if (records.length === 0) {
+    return pager(last < first ? 'No records are stored.' : `No records from ${number(from)} on.`, {Newest: newest});
+  }
+
+  const [begin, end] = [BigInt(records[0].sequence), BigInt(records.at(-1).sequence)];
+  const pageAt = (sequence) => href('topic', name, {from: sequence});
+  return [
+    begin > from && h('p', {class: 'warn'}, `The records before ${number(begin)} have been deleted.`),
+    table(['#Sequence', 'Time', 'Subject', '#Size', 'Data'], records.map((record) => recordRow(name, record))),
+    pager(`Records ${number(begin)} to ${number(end)}`, {
+      Oldest: begin > first && pageAt(first),
+      Older: begin > first && pageAt(larger(first, begin - RECORDS)),
+      Newer: end < last && pageAt(end + 1n),
+      Newest: newest,
+    }),
+  ];
+}
+
+async function singleRecord(name, sequence) {
+  const page = await api('messaging/records', {topic: name, from: parseSequence(sequence), max_messages: 1});
+  // The node skips ahead to the oldest record that it has, which must not pass for this one.
+  if (page.skipped !== '0') throw new Error('This record has been deleted.');
+  if (page.messages.length === 0) throw new Error('This record does not exist yet.');
+  const [record] = page.messages;
+  return [
+    figures(['Time', dateTime(record.time_ms)], record.subject && ['Subject', mono(record.subject)]),
+    valueBlock(fromBase64(record.data), `record-${sequence}.bin`),
+  ];
+}
+
+function sequenceForm(name, from) {
+  const field = h('input', {id: 'from', value: from, inputmode: 'numeric', pattern: '[1-9][0-9]*', autocomplete: 'off'});
+  const go = (event) => {
+    event.preventDefault();
+    location.hash = href('topic', name, field.value ? {from: field.value} : {});
+  };
+  return h('form', {class: 'filter', onsubmit: go},
+    h('label', null, 'From sequence number', field), h('button', {type: 'submit'}, 'Go'));
+}
+
+export function topic(place, user, name, query) {
+  if (query.has('record')) {
+    const sequence = query.get('record');
+    const titles = [messagingLink(), link('topic', name), `Record ${sequence}`];
+    return pageOf(place, dataSection('record', titles, () => singleRecord(name, sequence)));
+  }
+  const summary = h('div');
+  place.append(h('section', {id: 'summary'}, heading(messagingLink(), name), summary));
+  // The consumers and the records need different permissions, so each section fails on its own.
+  const consumers = listing('consumers', 'Consumers', STORED_PACE, async (limit) => {
+    const info = await api('messaging/topic', {topic: name}).catch((error) => {
+      show(summary);
+      throw error;
+    });
+    show(summary, figures(
+      ['Records', number(storedFrom(info, 0))], ['Size', topicSize(info)], ['Retention', retention(info)]));
+    return {content: consumerTable(info, limit), more: info.consumers.length > limit};
+  });
+  const from = query.get('from');
+  const records = dataSection('records', ['Records'], () => recordPage(name, from), sequenceForm(name, from));
+  return pageOf(place, consumers, records);
+}

@@ -1,0 +1,297 @@
+"""The console's pages for users' data, in Chromium: topics, state pools, keyspaces, and the URLs of keys and actors."""
+
+import json
+import pathlib
+import urllib.parse
+
+import claims
+import etcd_api
+import node
+from browser_case import CONTRAST, POOR_CONTRASTS, BrowserCase, LoginCase
+from selenium.webdriver.common.keys import Keys
+from troupe.actor.v1 import actor_pb2
+from troupe.kv.v1 import kv_pb2
+from troupe.messaging.v1 import durable_topics_pb2 as topics_pb2
+from troupe.messaging.v1 import durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
+
+# It also has the characters that mean something in an address.
+MARKUP = "<img src=x onerror=alert(1)>/é?key=1&path=%2F+"
+LARGEST = 2**63 - 1
+
+
+class DataCase(BrowserCase):
+    def setUp(self):
+        super().setUp()
+        self.n1 = self.start_node("--shards=1", etcd_api.LISTEN)
+        self.start_browser()
+        self.page = f"http://{self.n1.http_address}/"
+
+    def check_appearance(self, picture):
+        self.assertEqual(self.texts("main img"), ())
+        for width, theme in (360, "dark"), (1280, "light"):
+            self.set_size(width)
+            self.set_theme(theme)
+            self.keep_picture(picture, theme)
+            self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [])
+            self.assert_nothing_is_cut_off(width)
+
+
+class TopicTest(DataCase):
+    def create(self, name, values, **limits):
+        self.topics = durable_topics_pb2_grpc.DurableTopicServiceStub(self.n1.channel)
+        self.topics.CreateTopic(topics_pb2.CreateTopicRequest(topic=name, **limits))
+        self.append(name, values)
+
+    def append(self, name, values):
+        for value in values:
+            self.topics.Append(topics_pb2.AppendRequest(topic=name, messages=[{"subject": name, "data": value}]))
+
+    def await_records(self, first, last):
+        self.await_texts("#records td:first-child", *map(str, range(first, last + 1)))
+
+    def test_records_are_paged_and_no_cursor_moves(self):
+        self.create(MARKUP, [MARKUP.encode()] * 50)
+        self.topics.CommitCursor(topics_pb2.CommitCursorRequest(topic=MARKUP, consumer=MARKUP, next=7))
+        describe = topics_pb2.DescribeTopicRequest(topic=MARKUP)
+        before = self.topics.DescribeTopic(describe)
+        self.open("messaging")
+        self.find("#topics a", MARKUP).click()
+        self.find("#consumers tr", MARKUP + " 7 44 0 0")
+        self.await_records(31, 50)
+        self.check_appearance("topic")
+        for link, first in ("Older", 11), ("Oldest", 1), ("Newer", 21), ("Newest", 31):
+            self.find("#records .pager a", link).click()
+            self.await_records(first, first + 19)
+        self.find("#consumers a", "7").click()
+        self.await_records(7, 26)
+        self.find("#records td a", "9").click()
+        self.await_texts("#record pre", MARKUP)
+        self.browser.refresh()
+        self.await_texts("#record pre", MARKUP)
+        self.check_appearance("record")
+        self.browser.back()
+        self.await_records(7, 26)
+        self.assertEqual(self.topics.DescribeTopic(describe), before)
+        self.assert_no_complaints()
+
+    def test_large_and_binary_records_are_labelled_and_can_be_downloaded(self):
+        large = ("€" * 170_000).encode()
+        self.create("log", [b"\0\xff\\", "a\u202eb".encode(), b"", *[large] * 6])
+        self.open("topic/log")
+        previews = [r"\x00\xff\\", r"a\xe2\x80\xaeb", "", *["€" * 40 + " … truncated"] * 6]
+        self.await_texts("#records td:last-child", *previews)
+        for sequence in 1, 2:
+            self.open(f"topic/log?record={sequence}")
+            self.await_texts("#record pre", previews[sequence - 1])
+            self.find("#value-notes", "shown with escapes")
+        self.open("topic/log?record=4")
+        self.await_texts("#value-notes", "510,000 bytes. Only the first 19,998 are shown.")
+        self.await_texts("#record pre", "€" * 6666)
+        self.browser.execute_cdp_cmd("Page.setDownloadBehavior", {"behavior": "allow", "downloadPath": self.directory})
+        self.find("#download").click()
+        saved = pathlib.Path(self.directory, "record-4.bin")
+        node.wait_until("the whole record is saved", lambda: saved.exists() and saved.read_bytes() == large)
+        self.assert_no_complaints()
+
+    def test_missing_records_are_explained(self):
+        self.create("log", [], max_messages=5)
+        self.open("topic/log")
+        self.find("#records", "No records are stored.")
+        self.topics.CommitCursor(topics_pb2.CommitCursorRequest(topic="log", consumer="slow", next=1))
+        self.append("log", [b"x"] * 12)
+        self.find("#records .refresh").click()
+        self.await_records(8, 12)
+        self.find("#from").send_keys("2", Keys.ENTER)
+        self.find("#records", "The records before 8 have been deleted.")
+        self.await_texts("#consumers [data-label=Lost]", "7")
+        for address, text in (
+            ("log?record=2", "This record has been deleted."),
+            ("log?record=13", "This record does not exist yet."),
+            ("log?record=0", "A sequence number is"),
+            (f"log?from={LARGEST}", f"No records from {LARGEST:,} on."),
+        ):
+            self.open("topic/" + address)
+            self.find("#topic", text)
+        self.assert_no_complaints()
+        self.open("topic/typo")
+        self.find("#records .bad", "typo")
+
+
+class StatePoolTest(DataCase):
+    def create(self, name, document):
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(self.n1.channel)
+        pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool=name, quota_bytes=8 << 20))
+        for key, value in document.items():
+            operation = {"path": [key], "set_json": json.dumps(value)}
+            pools.UpdateState(state_pools_pb2.UpdateStateRequest(pool=name, operations=[operation]))
+
+    def test_a_document_is_opened_key_by_key(self):
+        self.create(MARKUP, {MARKUP: {"": LARGEST}, "text": MARKUP})
+        self.open("messaging")
+        self.find("#state-pools a", MARKUP).click()
+        self.find("#document pre", f'"": {LARGEST}')
+        self.check_appearance("pool")
+        self.find("#document li a", MARKUP).click()
+        self.find("#document li a", '""').click()
+        self.await_texts("#document pre", str(LARGEST))
+        self.browser.refresh()
+        self.await_texts("#document pre", str(LARGEST))
+        self.browser.back()
+        self.await_texts("#document li", '""')
+        self.browser.get(self.browser.current_url + "&path=missing")
+        self.find("#document", "has no value at this path")
+        self.assert_no_complaints()
+
+    def test_a_document_that_is_too_large_for_one_read_is_reached_through_its_keys(self):
+        document = {f"k{i:03}": "x" * 18_000 for i in range(130)}
+        self.create("large", document)
+        self.open("pool/large")
+        self.find("#document .warn", "Not shown")
+        self.check_appearance("large-pool")
+        listed = list(self.texts("#document li"))
+        self.assertLessEqual(len(listed), 100)
+        while "Next page" in self.texts(".pager a"):
+            self.find(".pager a", "Next page").click()
+            listed.extend(node.wait_until("further keys", lambda: set(self.texts("#document li")).difference(listed)))
+        self.assertCountEqual(listed, map(json.dumps, document))
+        self.find("#document li a").click()
+        self.await_texts("#document pre", json.dumps("x" * 18_000))
+
+
+class KeyspaceTest(DataCase):
+    def test_keys_are_searched_paged_and_opened(self):
+        etcd = etcd_api.connect(self, self.n1)
+        pods = [f"pods/{i:03}" for i in range(120)]
+        etcd.Txn(success=[{"request_put": {"key": key.encode()}} for key in pods])
+        etcd.Put(key=MARKUP.encode(), value=MARKUP.encode(), lease=etcd.LeaseGrant(ID=LARGEST, TTL=3600).ID)
+        etcd.Put(key=b"\0\xff", value=b"k8s\0\xfe")
+        self.open("keyspaces")
+        self.find("#etcd-keyspaces a", "default").click()
+        self.await_texts("#etcd-keys td a", r"\x00\xff", MARKUP, *pods[:98])
+        self.check_appearance("keyspace")
+        self.find("#etcd-keys td a", MARKUP).click()
+        self.await_texts("#etcd-key dd", "1", "3", "3", f"{LARGEST:x}")
+        self.browser.refresh()
+        self.await_texts("#etcd-key pre", MARKUP)
+        self.check_appearance("etcd-key")
+        self.browser.back()
+        self.find("#etcd-keys td a", "xff").click()
+        self.await_texts("#etcd-key pre", r"k8s\x00\xfe")
+        self.browser.back()
+        self.find("#prefix").send_keys("pods/", Keys.ENTER)
+        self.await_texts("#etcd-keys td a", *pods[:100])
+        self.find(".pager a", "Next page").click()
+        self.await_texts("#etcd-keys td a", *pods[100:])
+        self.browser.refresh()
+        self.await_texts("#etcd-keys td a", *pods[100:])
+        self.assert_no_complaints()
+        self.open("keyspace/typo")
+        self.find("#etcd-keys .bad", "there is no keyspace typo")
+
+
+class AddressTest(DataCase):
+    def await_editor(self, value):
+        """Waits until the editor has this value, or is closed for None."""
+        script = "return document.querySelector('#editor:not([hidden]) #value')?.value"
+        node.wait_until(f"the editor has {value}", lambda: self.browser.execute_script(script) == value)
+
+    def test_an_open_key_survives_reload_and_back(self):
+        self.n1.kv.Set(kv_pb2.SetRequest(key=MARKUP.encode(), value=b"first"))
+        self.n1.kv.Set(kv_pb2.SetRequest(key=MARKUP.encode() + b"\xff", value=b"second"))
+        self.open("keys/" + urllib.parse.quote(MARKUP))
+        self.find("#found button").click()
+        self.await_editor("first")
+        self.find("#found button", "xff").click()
+        self.await_editor("second")
+        self.browser.refresh()
+        self.await_editor("second")
+        self.browser.back()
+        self.await_editor("first")
+        self.browser.back()
+        self.await_editor(None)
+        self.browser.forward()
+        self.await_editor("first")
+
+        self.find("#value").send_keys(Keys.END, " draft")
+        self.find("a[href='#members']").click()
+        self.find("#members")
+        self.browser.back()
+        self.find("#save").click()
+        self.find("#result", "Saved")
+        self.await_editor("first draft")
+        self.assert_no_complaints()
+
+    def test_the_address_follows_a_key_that_is_created_and_deleted(self):
+        # A question mark that begins no parameter stays a part of the prefix, as in release 0.6.
+        self.open("keys/why?not")
+        self.find("#new").click()
+        self.find("#save").click()
+        self.find("#result", "Saved")
+        self.assertEqual(self.browser.current_url, self.page + "#keys/why%3Fnot?key=why%3Fnot")
+        self.find("#delete").click()
+        self.find("#delete-now").click()
+        self.find("#listed", "was deleted")
+        self.assertEqual(self.browser.current_url, self.page + "#keys/why%3Fnot")
+        self.browser.back()
+        self.find("#listed.bad")
+        self.await_editor(None)
+
+    def test_an_open_actor_survives_reload_and_back(self):
+        name = "counter:" + MARKUP
+        self.n1.actors.Ask(actor_pb2.Call(actor=name, message="Add", json='{"n": 41}'), timeout=node.DEADLINE)
+        self.open("type/counter")
+        self.find("#names a", name).click()
+        self.find("#actor h2", name)
+        self.browser.refresh()
+        self.find("#state", '"value": "41"')
+        self.browser.back()
+        self.find("#names a", name)
+        self.assert_no_complaints()
+
+
+class PermissionTest(LoginCase):
+    def setUp(self):
+        super().setUp()
+        self.admin(self.n1, "topic", "create", "log")
+        self.admin(self.n1, "topic", "append", "log", "secret")
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(self.n1.channel)
+        pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="doc", initial_json='{"a": "secret"}'))
+        self.admin(self.n1, "keyspace", "create", "blue")
+        self.admin(self.n1, "set", "a", "secret")
+
+    def test_the_monitor_permission_shows_no_data(self):
+        self.browser.get(self.page + "#topic/log")
+        self.log_in(self.user("alice", "--monitor"))
+        self.find("#consumers", "No consumers.")
+        for address, denial in (
+            ("topic/log", "may not subscribe"),
+            ("pool/doc", "may not use the pool"),
+            ("topic/log?record=1", "may not subscribe"),
+            ("keyspace/blue", "may not read the keyspace"),
+            ("keys/?key=a", "may not read"),
+        ):
+            self.open(address)
+            self.find("main .bad", "user alice " + denial)
+            self.assertNotIn("secret", self.browser.page_source)
+        self.assertEqual(self.texts("#value"), ())
+
+    def test_a_user_without_the_monitor_permission_opens_what_is_granted(self):
+        token = self.user("bob", "--subscribe=log", "--pool=doc")
+        self.admin(self.n1, "auth", "user", "grant", "bob", "--keyspace=blue:read")
+        node.wait_until("the grant is in force", lambda: b"blue" in self.https("/api/v1/whoami", token=token)[2])
+        self.browser.get(self.page + "#topic/log?record=1")
+        self.log_in(token)
+        self.await_texts("#record pre", "secret")
+        self.find("#pages a", "Messaging").click()
+        self.find("#wanted").send_keys("doc")
+        self.find("#by-name button", "Open state pool").click()
+        self.find("#document pre", "secret")
+        self.open("keyspaces")
+        self.find("#keyspaces a", "blue").click()
+        self.find("#etcd-keys", "0 keys")
+        self.open("keyspace/default")
+        self.find("#etcd-keys .bad", "user bob may not read the keyspace")
+
+
+if __name__ == "__main__":
+    claims.main()

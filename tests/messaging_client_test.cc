@@ -157,6 +157,35 @@ TEST_F(MessagingClientTest, LeavingAConsumerCommitsExactlyWhatWasHandled) {
   EXPECT_EQ(seen, "abcddebcde");
 }
 
+TEST_F(MessagingClientTest, ANewConsumerHasACursorBeforeItsFirstRecord) {
+  const DurableTopicRef topic = client_.topic("log");
+  ASSERT_TRUE(topic.Create({}, kLong).value());
+  ASSERT_TRUE(topic.Append({"a"}, {}, kLong).ok());
+  const auto handler = [&](const TopicRecord&) {
+    EXPECT_EQ(topic.Fetch({.consumer = "c"}, kLong).value().cursor, 1U);
+    return absl::AbortedError("");
+  };
+  EXPECT_EQ(topic.Consume("c", handler, {}, kLong).code(), kAborted);
+}
+
+TEST_F(MessagingClientTest, AGapIsLoggedUnlessTheProgramHandlesIt) {
+  const DurableTopicRef topic = client_.topic("log");
+  ASSERT_TRUE(topic.Create({.max_messages = 1}, kLong).value());
+  ASSERT_TRUE(topic.AppendAll(std::vector<TopicRecord>(3), {}, kLong).ok());
+  const auto log_of = [&](const ConsumeOptions& options) {
+    EXPECT_EQ(topic.Rewind("c", 1, kLong), absl::OkStatus());
+    const auto leave = [](const TopicRecord&) { return absl::AbortedError(""); };
+    ::testing::internal::CaptureStderr();
+    EXPECT_EQ(topic.Consume("c", leave, options, kLong).code(), kAborted);
+    return ::testing::internal::GetCapturedStderr();
+  };
+  const auto has_gap = ::testing::HasSubstr("c of the topic log has missed records, because retention has deleted 2");
+  EXPECT_THAT(log_of({}), has_gap);
+  uint64_t skipped = 0;
+  EXPECT_THAT(log_of({.on_gap = [&](uint64_t records) { skipped = records; }}), ::testing::Not(has_gap));
+  EXPECT_EQ(skipped, 2U);
+}
+
 TEST_F(MessagingClientTest, AWorkerReturnsResultsAndErrorsWhileItDrains) {
   const WorkerPoolRef pool = client_.worker_pool("p");
   std::atomic<int> started = 0;

@@ -1,5 +1,8 @@
 #include "clients/cpp/messaging/durable_topic.h"
 
+#include <cstdio>
+
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "clients/cpp/internal/messaging/handler_pool.h"
@@ -36,6 +39,11 @@ absl::Status HandleRecords(DurableTopicRef::Batch& batch, const DurableTopicRef:
     return handled;
   }
   return absl::OkStatus();
+}
+
+void LogForConsumer(const std::string& topic, const std::string& consumer, const std::string& text) {
+  std::fprintf(stderr, "troupe: the consumer %s of the topic %s %s\n", absl::CEscape(consumer).c_str(),
+               absl::CEscape(topic).c_str(), text.c_str());
 }
 
 }  // namespace
@@ -112,12 +120,17 @@ absl::Status DurableTopicRef::Consume(const std::string& consumer, const Handler
            PauseUnlessCancelled(backoff.PauseAfter(error), options.stop);
   };
   while (!options.stop.stop_requested()) {
-    absl::StatusOr<Batch> batch = Fetch(fetch, timeout, options.stop);
+    absl::StatusOr<Batch> batch = FetchAtCursor(fetch, timeout, options.stop);
     if (outlasts(batch.status()) || options.stop.stop_requested()) continue;
     if (!batch.ok()) return batch.status();
     fetch.wait = kLongestPoll;
     backoff = {};
-    if (batch->skipped > 0) options.on_gap(batch->skipped);
+    if (batch->skipped > 0 && options.on_gap) {
+      options.on_gap(batch->skipped);
+    } else if (batch->skipped > 0) {
+      LogForConsumer(name_, consumer,
+                     absl::StrCat("has missed records, because retention has deleted ", batch->skipped));
+    }
     absl::Status handled = HandleRecords(*batch, handler, options.stop);
     absl::Status committed = Commit(*batch, fetch, timeout);
     if (!handled.ok()) {
@@ -129,6 +142,27 @@ absl::Status DurableTopicRef::Consume(const std::string& consumer, const Handler
     if (!committed.ok()) return committed;
   }
   return absl::OkStatus();
+}
+
+absl::StatusOr<DurableTopicRef::Batch> DurableTopicRef::FetchAtCursor(const TopicFetch& fetch, absl::Duration timeout,
+                                                                      const std::stop_token& stop) const {
+  absl::StatusOr<Batch> batch = Fetch(fetch, timeout, stop);
+  const bool is_new = batch.ok() && batch->cursor == uint64_t{0};
+  if (!is_new) return batch;
+  messaging::v1::CommitCursorRequest creation;
+  creation.set_topic(name_);
+  creation.set_consumer(fetch.consumer);
+  creation.set_if_cursor(0);
+  absl::Status created = calls_->Change(&DurableTopicStub::CommitCursor, std::move(creation), timeout).status();
+  if (created.ok()) {
+    // Another client may have created the cursor first, at another record.
+    return Fetch({.consumer = fetch.consumer, .filter = fetch.filter, .max_messages = fetch.max_messages}, timeout,
+                 stop);
+  }
+  if (IsRetryable(created) && !absl::IsResourceExhausted(created)) return created;
+  // A refusal, as for a full disk, must not keep the program from reading.
+  LogForConsumer(name_, fetch.consumer, absl::StrCat("cannot create its cursor: ", created.message()));
+  return batch;
 }
 
 absl::StatusOr<DurableTopicRef::Batch> DurableTopicRef::Fetch(const TopicFetch& fetch, absl::Duration timeout,

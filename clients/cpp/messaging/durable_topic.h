@@ -64,8 +64,8 @@ struct ConsumeOptions {
   uint32_t max_messages = 100;
   // Leaves the loop with OK after the current record.
   std::stop_token stop = {};
-  // Retention has deleted so many records before they were consumed.
-  std::function<void(uint64_t skipped)> on_gap = [](uint64_t) {};
+  // Retention has deleted so many records before they were consumed. Without this, the gap is logged to stderr.
+  std::function<void(uint64_t skipped)> on_gap = {};
 };
 
 class DurableTopicRef {
@@ -101,6 +101,7 @@ class DurableTopicRef {
 
   // Handles the records from the consumer's cursor on, waits for more, and follows a Rewind. A handler's error ends the
   // loop and is its result; that record comes again. Leaving the loop commits what was handled, within the timeout.
+  // A new consumer's cursor is created before its first record, so the topic lists a consumer that hangs there.
   absl::Status Consume(const std::string& consumer, const Handler& handler, const ConsumeOptions& options = {},
                        absl::Duration timeout = kTimeout) const;
 
@@ -116,6 +117,9 @@ class DurableTopicRef {
   absl::StatusOr<bool> DeleteConsumer(const std::string& consumer, absl::Duration timeout = kTimeout) const;
 
  private:
+  absl::StatusOr<Batch> FetchAtCursor(const TopicFetch& fetch, absl::Duration timeout,
+                                      const std::stop_token& stop) const;
+
   MessagingCalls* calls_;
   std::string name_;
 };

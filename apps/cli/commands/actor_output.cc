@@ -109,6 +109,7 @@ void PrintActorDescription(Printer& print, const actor::v1::DescribeActorRespons
                                  "); troupe actor skip gives it up"));
   }
   line("Outbox", QueueText(actor.outbox()));
+  if (actor.open_requests() > 0) line("Requests", Counted(actor.open_requests(), "open request", "open requests"));
   line("Dead", Counted(actor.dead_letters(), "dead letter", "dead letters"));
   for (const actor::v1::ReminderInfo& reminder : actor.reminders()) line("Reminder", ReminderText(reminder));
 }

@@ -237,7 +237,7 @@ TEST_F(ActorCommandsTest, DescribesAnActor) {
   virtual_.answers.assign(2, std::string(R"(
       actor: "counter:a" durable: true shard: 7 owner: "n1" host: "n2" active: true version: 9 written_ms: 1500
       state { type: "c.v1.Value" schema_version: 2 json: '{"value":"5"}' } journal { first: 3 last: 8 snapshot: 6 }
-      inbox { size: 2 oldest_age_ms: 61000 failures: 1 last_error: "bad\033" } dead_letters: 1
+      inbox { size: 2 oldest_age_ms: 61000 failures: 1 last_error: "bad\033" } dead_letters: 1 open_requests: 2
       reminders { name: "tick" message: "c.v1.Add" due_ms: 2000 interval_ms: 60000 }
       reminders { name: "day" message: "c.v1.Get" cron: "0 0 * * *" zone: "UTC" })"));
   EXPECT_EQ(Do("actor describe counter:a"),
@@ -250,6 +250,7 @@ TEST_F(ActorCommandsTest, DescribesAnActor) {
             "Journal    events 3 to 8; State is the snapshot after event 6\n"
             "Inbox      2 messages, the oldest sent 1 min 1 s ago; 1 failure: bad\\x1b\n"
             "Outbox     empty\n"
+            "Requests   2 open requests\n"
             "Dead       1 dead letter\n"
             "Reminder   tick: c.v1.Add at 1970-01-01T00:00:02.000Z, every 1m\n"
             "Reminder   day: c.v1.Get at 1970-01-01T00:00:00.000Z, cron 0 0 * * * in UTC\n||0");

@@ -39,6 +39,7 @@ void DescribeHead(const pb::ActorHead& head, api::DescribeActorResponse& respons
   }
   response.set_dead_letters(head.dead_letters());
   response.set_suspended(head.suspension().error());
+  if (CountsOutcomes(head)) response.set_open_requests(head.outcomes().awaited());
 }
 
 Task<api::QueueInfo> DescribeQueue(Inspection inspection, pb::ActorQueue queue, std::string prefix) {

@@ -1,4 +1,4 @@
-// topic: lists, describes, creates, updates and deletes durable topics.
+// topic: lists, describes, creates, updates and deletes durable topics, and moves and deletes their cursors.
 #include <algorithm>
 #include <cstdint>
 #include <string>
@@ -27,12 +27,18 @@ uint64_t MessagesFrom(const TopicInfo& topic, uint64_t sequence) {
   return end - std::min(end, std::max(sequence, topic.first()));
 }
 
+// The messages from the consumer's cursor on that retention has deleted.
+uint64_t LostMessages(const TopicInfo& topic, const TopicInfo::Consumer& consumer) {
+  return topic.first() - std::min(topic.first(), consumer.next());
+}
+
 std::string TopicJson(const TopicInfo& topic) {
   std::vector<std::string> consumers;
   for (const TopicInfo::Consumer& consumer : topic.consumers()) {
     JsonObject json;
     json.Text("name", consumer.name()).Number("next", consumer.next());
-    consumers.push_back(json.Number("lag", MessagesFrom(topic, consumer.next())).ToString());
+    json.Number("lag", MessagesFrom(topic, consumer.next())).Number("lost", LostMessages(topic, consumer));
+    consumers.push_back(json.ToString());
   }
   JsonObject json;
   json.Text("topic", topic.topic()).Number("messages", MessagesFrom(topic, 0));
@@ -111,6 +117,13 @@ ExitCode DescribeDurableTopic(CommandCall call) {
         {Escaped(consumer.name()), absl::StrCat(consumer.next()), absl::StrCat(MessagesFrom(*topic, consumer.next()))});
   }
   table.Print(print);
+  for (const TopicInfo::Consumer& consumer : topic->consumers()) {
+    const uint64_t lost = LostMessages(*topic, consumer);
+    if (lost == 0) continue;
+    PrintLabeled(
+        print, "Lost",
+        absl::StrCat(Counted(lost, "message", "messages"), " that ", Escaped(consumer.name()), " had not read"));
+  }
   return ExitCode::kDone;
 }
 
@@ -209,6 +222,71 @@ ExitCode DeleteDurableTopic(CommandCall call) {
   return PrintTopicChange(call.print, name, deleted, "deleted", "does not exist");
 }
 
+// Such as "consumer billing of topic orders", for a command whose arguments begin with TOPIC CONSUMER.
+std::string ConsumerText(const Invocation& invocation) {
+  return absl::StrCat("consumer ", Escaped(invocation.arguments[1].text), " of topic ",
+                      Escaped(invocation.arguments[0].text));
+}
+
+std::string TopicSeekConsequence(CommandCall call) {
+  return absl::StrCat("This makes the ", ConsumerText(call.invocation), " skip or repeat messages.");
+}
+
+ExitCode SeekTopicConsumer(CommandCall call) {
+  const std::string& consumer = call.invocation.arguments[1].text;
+  const std::string& position = call.invocation.arguments[2].text;
+  uint64_t next = 0;
+  if (position != "oldest" && position != "end" && !absl::SimpleAtoi(position, &next)) {
+    return UsageError(call, "POSITION must be oldest, end or a sequence number");
+  }
+  const DurableTopicRef topic = call.messaging->topic(call.invocation.arguments[0].text);
+  const absl::StatusOr<TopicInfo> info = topic.Describe(call.invocation.settings.timeout);
+  if (!info.ok()) return MessagingFailed(call.print, info.status());
+  // The node would create a cursor for a misspelled name, and that cursor would then fall behind.
+  const auto before = std::ranges::find(info->consumers(), consumer, &TopicInfo::Consumer::name);
+  if (before == info->consumers().end()) {
+    return call.print.Error(ConsumerText(call.invocation) + " does not exist", ExitCode::kNo);
+  }
+  const uint64_t end = info->last() + 1;
+  if (position == "oldest") next = info->first();
+  if (position == "end") next = end;
+  if (next < info->first() || next > end) {
+    return call.print.Error(absl::StrCat("POSITION must be from ", info->first(), " (oldest) to ", end, " (end)"),
+                            ExitCode::kRefused);
+  }
+  const absl::Status moved = topic.Rewind(consumer, next, call.invocation.settings.timeout);
+  if (!moved.ok()) return MessagingFailed(call.print, moved, "topic describe");
+  if (call.print.format() == Format::kJson) {
+    JsonObject json;
+    json.Text("topic", info->topic()).Text("consumer", consumer);
+    call.print.Line(json.Number("previous", before->next()).Number("next", next).ToString());
+  } else {
+    call.print.Ok(absl::StrCat("moved ", ConsumerText(call.invocation), " from ", before->next(), " to ", next));
+  }
+  return ExitCode::kDone;
+}
+
+std::string ConsumerDeleteConsequence(CommandCall call) {
+  return absl::StrCat("This deletes the ", ConsumerText(call.invocation),
+                      ". If it runs again, it starts at the oldest message.");
+}
+
+ExitCode DeleteTopicConsumer(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
+  const std::string& consumer = call.invocation.arguments[1].text;
+  const absl::StatusOr<bool> deleted =
+      call.messaging->topic(name).DeleteConsumer(consumer, call.invocation.settings.timeout);
+  if (!deleted.ok()) return MessagingFailed(call.print, deleted.status(), "topic describe");
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(JsonObject().Text("topic", name).Text("consumer", consumer).Bool("deleted", *deleted).ToString());
+  } else if (*deleted) {
+    call.print.Ok("deleted " + ConsumerText(call.invocation));
+  } else {
+    call.print.No(ConsumerText(call.invocation) + " does not exist");
+  }
+  return *deleted ? ExitCode::kDone : ExitCode::kNo;
+}
+
 // An unset shell variable must not change what is read or written.
 absl::Status CheckNoFlagIsEmpty(Invocation& invocation) {
   for (const Flag& flag : invocation.command->flags) {
@@ -222,6 +300,7 @@ absl::Status CheckNoFlagIsEmpty(Invocation& invocation) {
 
 Command DefineTopic() {
   const Argument topic = {"TOPIC"};
+  const Argument consumer = {"CONSUMER"};
   const Argument messages = {.name = "MESSAGE", .kind = Argument::Kind::kValue, .optional = true, .repeated = true};
   const std::vector<std::string_view> limits = {"--max-messages", "--max-age", "--max-bytes"};
   const std::vector<std::string_view> reading = {"--from", "--consumer", "--filter", "--limit", "--follow"};
@@ -246,6 +325,16 @@ Command DefineTopic() {
        {topic, messages},
        {"--subject", "--idempotency-key"}},
       {"read", RunTopicRead, "print the messages: sequence number, time, subject and data", {topic}, reading},
+      {.name = "seek",
+       .run = SeekTopicConsumer,
+       .summary = "move a cursor to oldest, end or a sequence number",
+       .arguments = {topic, consumer, {"POSITION"}},
+       .consequence = TopicSeekConsequence},
+      {.name = "delete-consumer",
+       .run = DeleteTopicConsumer,
+       .summary = "delete a cursor; exit with 1 if there is none",
+       .arguments = {topic, consumer},
+       .consequence = ConsumerDeleteConsequence},
   };
   return {
       .name = "topic",
@@ -270,7 +359,8 @@ Command DefineTopic() {
           "limits, the oldest messages are deleted. For messages that need not be stored, use publish and\n"
           "subscribe.\n\n"
           "A consumer is a named cursor that the topic stores. With --consumer, read continues where that\n"
-          "consumer has stopped.",
+          "consumer has stopped. A running consumer follows a seek after its current batch. Stop a\n"
+          "consumer before you delete its cursor, or it starts again at the oldest message.",
       .examples =
           "topic list\n"
           "topic describe orders\n"
@@ -279,7 +369,9 @@ Command DefineTopic() {
           "topic delete orders\n"
           "topic append orders '{\"id\":17}' --subject=eu.created\n"
           "topic read orders --from=100 --limit=10\n"
-          "topic read orders --consumer=billing --follow -o json"};
+          "topic read orders --consumer=billing --follow -o json\n"
+          "topic seek orders billing end\n"
+          "topic delete-consumer orders billing"};
 }
 
 }  // namespace troupe

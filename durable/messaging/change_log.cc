@@ -29,8 +29,8 @@ void ChangeLog::Start(Cluster& cluster, durable::OwnerTable& owners, const std::
   const auto overflowed = std::make_shared<std::atomic<bool>>(false);
   const Address<ChangeLog> log =
       cluster.system().Spawn<ChangeLog>(SpawnOptions{.mailbox_capacity = kChangeLogMailbox}, &owners, overflowed);
-  owners.ObserveCommits(type, [log, overflowed](ShardId shard, const std::string& key) {
-    if (!log.Tell(HeadCommitted{shard, key})) *overflowed = true;
+  owners.ObserveCommits(type, [log, overflowed](ShardId shard, const KeyWrite& head) {
+    if (!log.Tell(HeadCommitted{shard, head.key})) *overflowed = true;
   });
   // Without the name, readers fall back to probing.
   cluster.Register(ChangeLogName(type, cluster.self().name), log).IgnoreError();

@@ -22,6 +22,15 @@ int64_t FromZigZag(uint64_t code) { return static_cast<int64_t>(code >> 1) ^ -st
 
 }  // namespace
 
+std::vector<uint64_t> MessageIndex::SizesOf(const std::string& entries) {
+  protobuf_io::CodedInputStream input(reinterpret_cast<const uint8_t*>(entries.data()),
+                                      static_cast<int>(entries.size()));
+  std::vector<uint64_t> sizes;
+  uint64_t size = 0, time_step = 0;
+  while (input.ReadVarint64(&size) && input.ReadVarint64(&time_step)) sizes.push_back(size);
+  return sizes;
+}
+
 void MessageIndex::Push(const Entry& entry) {
   std::array<uint8_t, 20> buffer{};
   uint8_t* end = protobuf_io::CodedOutputStream::WriteVarint64ToArray(entry.bytes, buffer.data());

@@ -9,6 +9,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "durable/actors/turn_rows.h"
 #include "troupe/messaging/v1/durable_topics.pb.h"
@@ -22,6 +24,9 @@ class MessageIndex {
     uint64_t bytes = 0;
     int64_t time_ms = 0;
   };
+
+  // The sizes of the messages in consecutive entries, as the index stores them.
+  static std::vector<uint64_t> SizesOf(const std::string& entries);
 
   MessageIndex(messaging::v1::TopicInfo::Index& stored, durable::TurnRows rows) : stored_(stored), rows_(rows) {}
 

@@ -11,6 +11,7 @@
 #include "durable/actors/owner/shard_census.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/virtual_runtime.h"
+#include "durable/messaging/lag_monitor.h"
 #include "server/http/metrics.h"
 #include "server/http/metrics_text.h"
 
@@ -121,6 +122,9 @@ void AddDurableTypes(VirtualRuntime& runtime, MetricsText& page) {
     page.Gauge("troupe_virtual_blocked_inboxes",
                "Actors whose first queued message cannot proceed, in the shards that this node leads.", labels,
                static_cast<double>(sum.blocked()));
+    page.Gauge("troupe_virtual_retrying_messages",
+               "Messages that have been failing or put off for five minutes, in the shards that this node leads.",
+               labels, static_cast<double>(sum.retrying()));
     page.Gauge("troupe_virtual_unschedulable_reminders",
                "Reminders whose next time cannot be computed, in the shards that this node leads.", labels,
                static_cast<double>(sum.unschedulable_reminders()));
@@ -137,6 +141,22 @@ void AddStalledWorkers(VirtualRuntime& runtime, MetricsText& page) {
     page.Gauge("troupe_virtual_stalled_workers",
                "Workers on this node whose places have all been held by cancelled handlers for 30 s.", {{"type", type}},
                workers);
+  }
+}
+
+void AddTopicConsumers(const LagReport& report, MetricsText& page) {
+  page.Gauge("troupe_topic_consumers", "Consumers of the durable topics in the shards that this node leads.", {},
+             static_cast<double>(report.consumers));
+  for (const ConsumerLag& consumer : report.listed) {
+    const MetricsText::Labels labels = {{"topic", consumer.topic}, {"consumer", consumer.consumer}};
+    page.Gauge("troupe_topic_consumer_lag", "Stored messages from the consumer's cursor on.", labels,
+               static_cast<double>(consumer.lag));
+    page.Gauge("troupe_topic_consumer_lost_messages",
+               "Messages from the consumer's cursor on that retention has deleted.", labels,
+               static_cast<double>(consumer.lost));
+    page.Gauge("troupe_topic_consumer_near_retention",
+               "1 if the consumer's unread messages have reached 80% of a retention limit.", labels,
+               consumer.near == ConsumerLag::Limit::kNone ? 0 : 1);
   }
 }
 
@@ -186,6 +206,7 @@ void AddActorMetrics(const NodeParts& parts, MetricsText& page) {
   for (const auto& [type, stats] : parts.node.virtual_actors().stats().All()) AddVirtualType(type, *stats, page);
   AddDurableTypes(parts.node.virtual_actors(), page);
   AddStalledWorkers(parts.node.virtual_actors(), page);
+  AddTopicConsumers(parts.node.lag_monitor().Report(), page);
   AddExecutor(parts.executor, parts.node.system().stats(), page);
   AddWorkerPools(parts.node.worker_pools().stats(), page);
   AddPubSub(parts.node.pubsub().stats(), page);

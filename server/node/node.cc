@@ -18,6 +18,7 @@
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/change_log.h"
 #include "durable/messaging/durable_topics.h"
+#include "durable/messaging/lag_monitor.h"
 #include "durable/messaging/state_pools.h"
 #include "kvstore/admin/auto_splitter.h"
 #include "kvstore/admin/range_keeper.h"
@@ -116,6 +117,12 @@ TurnCounts CountTurns(const durable::TypeStatsTable& table) {
   return counts;
 }
 
+std::vector<Problem> WarningsOfLedShards(etcd::EtcdService& keyspaces, const LagMonitor& consumers) {
+  std::vector<Problem> warnings = etcd::KeyspaceWarnings(keyspaces);
+  for (Problem& warning : consumers.Warnings()) warnings.push_back(std::move(warning));
+  return warnings;
+}
+
 }  // namespace
 
 App WithReservedTypes(App app) {
@@ -198,6 +205,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   watch_->Start();
   virtual_actors_->Start();
   durable::TypeReporter::Start(cluster_, *virtual_actors_);
+  lag_monitor_ = LagMonitor::Start(*system_, router_, virtual_actors_->owners());
   kv_.txn_writer().UseLeases(leases_->guards());
   const auto leads_map = std::make_shared<std::atomic<bool>>(false);
   const SnapshotLimits snapshot_limits{.rate = env.snapshot_rate,
@@ -237,7 +245,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   cluster_.Serve(Lane::kBeats, *raft_inbox_);
   facts.turns = [this] { return CountTurns(virtual_actors_->stats()); };
   facts.serves_backup = [this] { return backup_.InUse(); };
-  facts.warnings = [this] { return etcd::KeyspaceWarnings(*etcd_); };
+  facts.warnings = [this] { return WarningsOfLedShards(*etcd_, *lag_monitor_); };
   // These cannot fail: no other actor has these names here yet.
   (void)actor_service_.Start([host = app_host_.get()](actor::v1::ActorInfo& info) { host->Describe(info); });
   (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);

@@ -41,6 +41,7 @@ class Beats;
 class AppHost;
 class ClusterClock;
 class DurableTopics;
+class LagMonitor;
 class LeaseService;
 class LockService;
 class Placement;
@@ -141,6 +142,7 @@ class TroupeNode {
   PubSub& pubsub() { return *pubsub_; }
   WorkerPools& worker_pools() { return *worker_pools_; }
   DurableTopics& durable_topics() { return *durable_topics_; }
+  const LagMonitor& lag_monitor() const { return *lag_monitor_; }
   StatePools& state_pools() { return *state_pools_; }
   AppHost& app_host() { return *app_host_; }
   NodeIdentity identity() const { return cluster_.self(); }
@@ -201,6 +203,7 @@ class TroupeNode {
   std::unique_ptr<PubSub> pubsub_;
   std::unique_ptr<WorkerPools> worker_pools_;
   std::unique_ptr<DurableTopics> durable_topics_;
+  std::shared_ptr<LagMonitor> lag_monitor_;
   std::unique_ptr<StatePools> state_pools_;
 };
 

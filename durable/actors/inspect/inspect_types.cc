@@ -45,6 +45,7 @@ Task<actor::v1::ListTypesResponse> Inspect(Inspection inspection, actor::v1::Lis
     type.set_dead_letters(sum.dead_letters());
     type.set_suspended(sum.suspended());
     type.set_blocked(sum.blocked());
+    type.set_retrying(sum.retrying());
     type.set_unschedulable_reminders(sum.unschedulable_reminders());
     type.set_incomplete(type.durable() && !counts->complete);
     *response->add_types() = std::move(type);

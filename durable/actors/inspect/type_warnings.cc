@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/inspect/type_reporter.h"
+#include "durable/actors/owner/shard_census.h"
 #include "durable/actors/virtual_runtime.h"
 #include "support/text.h"
 
@@ -49,8 +50,20 @@ std::vector<Problem> StallWarningsOf(const std::vector<pb::StalledWorker>& worke
   return warnings;
 }
 
+std::string StuckInboxRemedy(const std::string& type) {
+  return absl::StrCat("run `troupe actor list ", type, " --attention` and fix the errors, or run `troupe actor skip ",
+                      type, ":ID`");
+}
+
+Problem RetryWarningOf(const std::string& type, uint64_t messages) {
+  return {.summary = absl::StrCat("the actor type ", type, " has ",
+                                  Counted(messages, "message that has", "messages that have"),
+                                  " been retried for over ", absl::ToInt64Minutes(kReportedRetryAge), " minutes"),
+          .remedy = StuckInboxRemedy(type)};
+}
+
 std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory& hosts) {
-  std::vector<Problem> waiting, suspended, flooded, blocked, unschedulable, failed;
+  std::vector<Problem> waiting, suspended, flooded, blocked, retrying, unschedulable, failed;
   for (const auto& [type, sum] : counts.by_type) {
     const std::string subject = "the actor type " + type;
     if (sum.backlog() > 0 && hosts.FindLocal(type) == nullptr && hosts.NodesOf(type).empty()) {
@@ -73,9 +86,9 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
     if (sum.blocked() > 0) {
       blocked.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.blocked(), "blocked inbox", "blocked inboxes")),
-           .remedy = absl::StrCat("run `troupe actor list ", type,
-                                  " --attention` and fix the errors, or run `troupe actor skip ", type, ":ID`")});
+           .remedy = StuckInboxRemedy(type)});
     }
+    if (sum.retrying() > 0) retrying.push_back(RetryWarningOf(type, sum.retrying()));
     if (sum.unschedulable_reminders() > 0) {
       unschedulable.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.unschedulable_reminders(), "reminder", "reminders"),
@@ -96,6 +109,7 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
   AddWarnings(std::move(suspended), "suspended actors", warnings);
   AddWarnings(std::move(flooded), "a flooded inbox", warnings);
   AddWarnings(std::move(blocked), "blocked inboxes", warnings);
+  AddWarnings(std::move(retrying), "messages that keep being retried", warnings);
   AddWarnings(std::move(unschedulable), "reminders that cannot be scheduled", warnings);
   AddWarnings(std::move(failed), "dead letters", warnings);
   return warnings;

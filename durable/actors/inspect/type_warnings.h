@@ -1,5 +1,5 @@
 // What `troupe status` says about an application's durable actors: a backlog that nothing handles, suspended actors,
-// stalled workers, blocked inboxes, unschedulable reminders and stored dead letters.
+// stalled workers, blocked inboxes, messages that keep failing, unschedulable reminders and stored dead letters.
 #ifndef TROUPE_DURABLE_ACTORS_INSPECT_TYPE_WARNINGS_H_
 #define TROUPE_DURABLE_ACTORS_INSPECT_TYPE_WARNINGS_H_
 

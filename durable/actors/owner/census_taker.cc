@@ -20,6 +20,11 @@ constexpr Duration kCensusTickInterval = absl::Seconds(1);
 // For a shard whose writes do not pause, or that has too many rows to count.
 constexpr Duration kBusyRecountInterval = absl::Seconds(30);
 constexpr size_t kMaxCountedRowsOfType = 20'000;
+constexpr size_t kSearchedRowsPerTick = 250;
+
+bool HasInboxRows(const ShardCensus::Rows& rows) {
+  return std::ranges::any_of(rows.by_type, [](const auto& type) { return type.second.inbox > 0; });
+}
 
 }  // namespace
 
@@ -37,7 +42,9 @@ Task<> CensusTaker::Handle(CensusTick, Context& context) {
     counted_at_ = context.Now();
     state = census_->state();
   }
-  ticking_ = !state.counted || state.inexact;
+  if (state.counted && !state.inexact && !HasInboxRows(state.rows)) search_after_.reset();
+  if (state.counted && search_after_.has_value()) (co_await SearchRetrying()).IgnoreError();
+  ticking_ = !state.counted || state.inexact || search_after_.has_value();
   for (const auto& type : state.rows.by_type) {
     if (type.second.suspended <= 0) continue;
     ticking_ = true;
@@ -121,6 +128,42 @@ Task<absl::Status> CensusTaker::WakeOrUnmark(KeyRecord row) {
   const absl::StatusOr<std::vector<WriteOutcome>> removed =
       co_await env_.router.WriteLocally(shard_, removal, kDefaultTimeout);
   co_return removed.status();
+}
+
+Task<absl::Status> CensusTaker::SearchRetrying() {
+  const std::string prefix = kQueueRows;
+  std::string after = search_after_.value_or(prefix);
+  const absl::StatusOr<ScanResult> page = co_await ScanKeys(prefix, after, kSearchedRowsPerTick);
+  if (!page.ok()) co_return page.status();
+  for (const KeyRecord& row : page->entries) {
+    if (row.key <= after) continue;
+    after = row.key;
+    const std::optional<std::string> actor = ActorOfKey(row.key);
+    if (!actor.has_value() || !IsInboxKey(row.key)) continue;
+    const absl::Status woken = co_await WakeIfRetrying(*actor, page->revision);
+    if (!woken.ok()) co_return woken;
+    after = ActorKeys(*actor).Outbox(UINT64_MAX);  // skips the actor's other rows
+  }
+  search_after_ = page->more ? std::optional(after) : std::nullopt;
+  co_return absl::OkStatus();
+}
+
+// Only the owner tells the census, because the head that is read here may be outdated already.
+Task<absl::Status> CensusTaker::WakeIfRetrying(std::string actor, uint64_t min_revision) {
+  // Unlike a read of one key, this scan leaves a quiescent shard as it is.
+  ScanShard scan = ScanOfActorRows(ActorKeys(actor).Head(), /*after=*/std::nullopt, /*limit=*/1);
+  scan.freshness.min_revision = min_revision;
+  const absl::StatusOr<ScanResult> found =
+      co_await ScanWithRetry(env_.router, shard_, scan, env_.router.executor().Now() + kDefaultTimeout);
+  if (!found.ok() || found->entries.empty()) co_return found.status();
+  pb::ActorHead head;
+  const bool retrying = head.ParseFromString(found->entries.front().record.value) && RetryingSince(head.inbox()) != 0;
+  // An actor that is due is woken anyway, and must keep its place in the backlog.
+  if (!retrying || head.due_ms() <= absl::ToUnixMillis(env_.router.executor().WallTime())) co_return absl::OkStatus();
+  Future<void> wake = owner_.Ask(WakeActor{actor}, kDefaultTimeout);
+  // The owner repeats a load that fails, and a damaged actor must not hold up the search.
+  (co_await std::move(wake)).IgnoreError();
+  co_return absl::OkStatus();
 }
 
 // After the first count, any replica with the last counted write will do, which leaves a quiescent shard as it is.

@@ -1,5 +1,6 @@
 // Scans a shard for its ShardCensus: when the term begins, and while the counts are inexact. It tells the catalog which
 // types have stored actors, and has the suspended ones checked again when their hosts change.
+// Once in each term, it has the owner load the actors that wait for a retry, so that the census has them.
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_CENSUS_TAKER_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_CENSUS_TAKER_H_
 
@@ -7,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -37,6 +39,9 @@ class CensusTaker : public Actor<CensusTaker> {
   Task<std::map<std::string, size_t>> CountRows(std::string prefix, size_t most, ShardCensus::Rows& rows);
   Task<absl::Status> WakeSuspended(std::string type);
   Task<absl::Status> WakeOrUnmark(KeyRecord row);
+  // Searches one page of the queues' rows, so that a large backlog is read at a limited rate.
+  Task<absl::Status> SearchRetrying();
+  Task<absl::Status> WakeIfRetrying(std::string actor, uint64_t min_revision);
   Task<ScanResult> ScanKeys(const std::string& prefix, const std::string& after, size_t limit) const;
 
   const OwnerEnv& env_;
@@ -45,6 +50,8 @@ class CensusTaker : public Actor<CensusTaker> {
   const Address<ShardOwner> owner_;
   bool ticking_ = true;
   bool has_counted_ = false;
+  // The key after which SearchRetrying continues; none once it has finished.
+  std::optional<std::string> search_after_ = kQueueRows;
   // The census at the last tick.
   uint64_t writes_ = 0;
   uint64_t revision_ = 0;

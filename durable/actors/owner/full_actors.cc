@@ -32,7 +32,9 @@ constexpr Capacity kStateBytes =
 constexpr Capacity kViewBytes =
     OfActor("bytes of a projection's view", "shrink the view, or divide its sources among several projections");
 constexpr Capacity kTopicConsumers{
-    .what = "consumers of a topic", .of = "topic", .remedy = "delete the unused ones with DeleteConsumer"};
+    .what = "consumers of a topic",
+    .of = "topic",
+    .remedy = "delete the unused ones with `troupe topic delete-consumer TOPIC CONSUMER`"};
 constexpr Capacity kPoolQuotaBytes{.what = "bytes in the quota of a state pool",
                                    .of = "pool",
                                    .remedy = "run `troupe pool quota POOL SIZE` with up to 64MiB, or remove values"};

@@ -40,7 +40,7 @@ void OwnerTable::OnSystemRowWritten(ShardId shard, const KeyWrite& write) {
     if (write.value.has_value()) env_.hosts.NoteStored(TypeOfKey(write.key));
     MutexLock lock(mutex_);
     for (const auto& [prefix, observer] : observers_) {
-      if (write.key.starts_with(prefix)) observer(shard, write.key);
+      if (write.key.starts_with(prefix)) observer(shard, write);
     }
   }
   if (write.kind == SystemKind::kActor && ShardCensus::Counts(write.key)) {
@@ -89,8 +89,9 @@ pb::NodeCounts OwnerTable::Counts() const {
     censuses.reserve(owners_.size());
     for (const auto& [shard, owned] : owners_) censuses.push_back(owned.census);
   }
+  const absl::Time now = env_.router.executor().WallTime();
   pb::NodeCounts counts;
-  for (const std::shared_ptr<const ShardCensus>& census : censuses) *counts.add_shards() = census->Report();
+  for (const std::shared_ptr<const ShardCensus>& census : censuses) *counts.add_shards() = census->Report(now);
   return counts;
 }
 

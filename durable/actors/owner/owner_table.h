@@ -66,9 +66,9 @@ class OwnerTable final : public ShardListener, public LocalOwners {
   void Forward(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply) const override;
   void Forward(pb::CycleProbe probe) const override;
 
-  // From now on, `observer` gets the head's key after each commit of an actor of this type in a shard that is led here.
+  // From now on, `observer` gets the head's row after each commit of an actor of this type in a shard that is led here.
   // It runs in the replica's turn and under this table's lock.
-  using CommitObserver = std::function<void(ShardId shard, const std::string& key)>;
+  using CommitObserver = std::function<void(ShardId shard, const KeyWrite& head)>;
   void ObserveCommits(const std::string& type, CommitObserver observer);
 
  private:

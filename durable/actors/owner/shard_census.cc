@@ -29,6 +29,12 @@ uint64_t NotNegative(int64_t count) { return static_cast<uint64_t>(std::max<int6
 
 }  // namespace
 
+int64_t RetryingSince(const pb::ActorQueue& inbox) {
+  if (inbox.size() == 0 || inbox.blocked()) return 0;
+  // Release 0.6 sets only the second.
+  return EarlierTime(inbox.retrying_since_ms(), inbox.failing_since_ms());
+}
+
 int64_t* ShardCensus::Rows::CounterOf(std::string_view key) {
   const auto counter = CounterForKey(key);
   return counter == nullptr ? nullptr : &(EntryOfType(by_type, TypeOfKey(key)).*counter);
@@ -36,6 +42,7 @@ int64_t* ShardCensus::Rows::CounterOf(std::string_view key) {
 
 ShardCensus::Waiting ShardCensus::Waiting::Of(const pb::ActorHead& head, int64_t now_ms, size_t queue_limit) {
   Waiting waiting{CountOverdueReminders(head, now_ms), head.inbox().blocked(), IsFlooded(head, queue_limit)};
+  waiting.retrying_since_ms = RetryingSince(head.inbox());
   for (const pb::ActorReminder& reminder : head.reminders()) {
     if (!IsUnschedulable(reminder)) continue;
     ++waiting.unschedulable_reminders;
@@ -71,8 +78,8 @@ bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
   if (waiting.any() && waiting_actors_ == kMaxWaitingActors * scale_.memory) {
     waiting_capped_ = true;
   } else if (waiting.any()) {
-    type.by_actor.emplace(hash,
-                          WaitingCounts{waiting.overdue_reminders, waiting.blocked, waiting.unschedulable_reminders});
+    type.by_actor.emplace(hash, WaitingCounts{waiting.overdue_reminders, waiting.blocked,
+                                              waiting.unschedulable_reminders, waiting.retrying_since_ms});
     type.overdue_reminders += waiting.overdue_reminders;
     type.blocked += waiting.blocked ? 1 : 0;
     type.unschedulable_reminders += waiting.unschedulable_reminders;
@@ -106,7 +113,10 @@ void ShardCensus::OnCounted(const Rows& before, const Rows& scanned) {
   state_.inexact = state_.rows.writes != before.writes;
 }
 
-pb::ShardCounts ShardCensus::Report() const {
+pb::ShardCounts ShardCensus::Report(absl::Time now) const {
+  const auto has_retried_long = [cutoff_ms = absl::ToUnixMillis(now - kReportedRetryAge)](const auto& actor) {
+    return actor.second.retrying_since_ms != 0 && actor.second.retrying_since_ms <= cutoff_ms;
+  };
   std::map<std::string, pb::TypeCounts> types;
   pb::ShardCounts report;
   report.set_shard(shard_);
@@ -125,6 +135,7 @@ pb::ShardCounts ShardCensus::Report() const {
       counts.set_backlog(counts.backlog() + waiting.overdue_reminders);
       counts.set_flooded(waiting.flooded);
       counts.set_blocked(waiting.blocked);
+      counts.set_retrying(static_cast<uint64_t>(std::ranges::count_if(waiting.by_actor, has_retried_long)));
       counts.set_unschedulable_reminders(waiting.unschedulable_reminders);
       if (waiting.unschedulable_reminders > 0) counts.set_reminder_error(waiting.reminder_error);
     }
@@ -147,6 +158,7 @@ void AddShardCounts(const pb::ShardCounts& shard, std::map<std::string, pb::Type
     sum.set_suspended(sum.suspended() + part.suspended());
     if (sum.flooded().empty()) sum.set_flooded(part.flooded());
     sum.set_blocked(sum.blocked() + part.blocked());
+    sum.set_retrying(sum.retrying() + part.retrying());
     sum.set_unschedulable_reminders(sum.unschedulable_reminders() + part.unschedulable_reminders());
     if (sum.reminder_error().empty()) sum.set_reminder_error(part.reminder_error());
   }

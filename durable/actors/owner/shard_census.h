@@ -1,5 +1,5 @@
-// Counts one shard's backlog, dead letters, suspended and blocked actors, and unschedulable reminders by type, for one
-// term of its leader.
+// Counts one shard's backlog, dead letters, suspended, blocked and retrying actors, and unschedulable reminders by
+// type, for one term of its leader.
 //
 // A CensusTaker counts the rows once. From then on each write of such a row adjusts a counter, so an idle shard and a
 // shard with only keys cost nothing. A count that has overlapped with writes may be off by those, and is repeated.
@@ -19,11 +19,19 @@
 #include <unordered_map>
 
 #include "actor/base/mutex.h"
+#include "actor/base/time.h"
 #include "durable/actors/wire_messages.h"
 #include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/keyspace/record.h"
 
 namespace troupe::durable {
+
+// Retries are normal operation, so a message is reported only once it has been failing or put off for this long.
+inline constexpr Duration kReportedRetryAge = absl::Minutes(5);
+
+// When the inbox's first message first failed or was put off. 0 if it has not, or if the inbox is blocked, which has a
+// warning of its own.
+int64_t RetryingSince(const pb::ActorQueue& inbox);
 
 // Thread-safe.
 class ShardCensus {
@@ -49,6 +57,7 @@ class ShardCensus {
   };
 
   // What only an actor's head shows. Such an actor is in the due index, so each new owner loads it.
+  // The CensusTaker wakes the retrying actors, which may not be due for an hour.
   struct Waiting {
     static Waiting Of(const pb::ActorHead& head, int64_t now_ms, size_t queue_limit);
 
@@ -57,8 +66,11 @@ class ShardCensus {
     bool flooded = false;
     uint16_t unschedulable_reminders = 0;
     std::string_view reminder_error = {};  // points into the head
+    int64_t retrying_since_ms = 0;
 
-    bool any() const { return overdue_reminders > 0 || blocked || flooded || unschedulable_reminders > 0; }
+    bool any() const {
+      return overdue_reminders > 0 || blocked || flooded || unschedulable_reminders > 0 || retrying_since_ms != 0;
+    }
   };
 
   ShardCensus(ShardId shard, uint64_t term, LimitScale scale) : shard_(shard), scale_(scale), term_(term) {}
@@ -76,13 +88,14 @@ class ShardCensus {
   void OnCounted(const Rows& before, const Rows& scanned);
 
   // Leaves out the types that have nothing to count, and the reserved ones.
-  pb::ShardCounts Report() const;
+  pb::ShardCounts Report(absl::Time now) const;
 
  private:
   struct WaitingCounts {
     uint32_t overdue_reminders = 0;
     bool blocked = false;
     uint16_t unschedulable_reminders = 0;
+    int64_t retrying_since_ms = 0;
   };
   struct WaitingOfType {
     std::unordered_map<uint64_t, WaitingCounts> by_actor;  // by the hash of its name

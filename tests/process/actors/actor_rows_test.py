@@ -35,6 +35,22 @@ class RowsTest(cli_jobs.CliJobsTest):
         return self.objects("actor", "describe", actor)[0]
 
 
+class RetryTest(RowsTest):
+    def test_a_message_that_has_been_retried_for_long_is_in_status_and_the_metrics(self):
+        now_ms = int(time.time() * 1000)
+        retry_ms = now_ms + 1_800_000
+        # Release 0.6 has stored this inbox, so it lacks retrying_since_ms.
+        inbox = {"last": 1, "size": 1, "failures": 1, "retry_ms": retry_ms, "failing_since_ms": now_ms - 300_000}
+        message = row(f"q{{counter:a}}i{1:016x}", QueuedMessage(sequence=1, call=ADD))
+        self.store([message, *head_rows("counter:a", retry_ms, inbox=inbox)])
+        self.cli("ask", "counter:a", "Get")
+        [warning] = node.wait_until("status warns", lambda: self.objects("status", "--wait=healthy")[0]["warnings"])
+        self.assertIn("counter has 1 message that has been retried for over 5 minutes", warning["summary"])
+        self.assertIn(b'troupe_virtual_retrying_messages{type="counter"} 1\n', self.n1.http("/metrics")[2])
+        self.cli("actor", "skip", "counter:a")
+        self.assertIn(b'troupe_virtual_retrying_messages{type="counter"} 0\n', self.n1.http("/metrics")[2])
+
+
 class ReminderTest(RowsTest):
     def remind(self, actor, zone, due_ms, **fields):
         reminder = {"name": "r", "call": ADD, "cron": "0 0 29 2 *", "zone": zone, "due_ms": due_ms, **fields}

@@ -34,9 +34,9 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
             topics.CommitCursor(durable_topics_pb2.CommitCursorRequest(topic="log", consumer=consumer, next=cursor))
 
         consumers = [
-            {"name": "away\x1b[2J", "next": 2, "lag": 5},
-            {"name": "busy", "next": 7, "lag": 2},
-            {"name": "done", "next": 9, "lag": 0},
+            {"name": "away\x1b[2J", "next": 2, "lag": 5, "lost": 2},
+            {"name": "busy", "next": 7, "lag": 2, "lost": 0},
+            {"name": "done", "next": 9, "lag": 0, "lost": 0},
         ]
         described = {"topic": "log", "messages": 5, "max_messages": 5, "first": 4, "last": 8, "consumers": consumers}
         described.update(max_age_ms=0, max_bytes=0, bytes=0)
@@ -94,7 +94,44 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         node.wait_until("it has caught up", lambda: self.objects("topic", "list")[0]["consumers"][0]["next"] == 1206)
         self.cli("topic", "append", "log", "late")
         self.assertEqual(follower.process.wait(node.DEADLINE), 0)
-        self.assertEqual(self.objects("topic", "list")[0]["consumers"], [{"name": "c", "next": 1207, "lag": 0}])
+        [topic] = self.objects("topic", "list")
+        self.assertEqual(topic["consumers"], [{"name": "c", "next": 1207, "lag": 0, "lost": 0}])
+
+    def test_a_consumer_that_has_lost_messages_is_reported_until_it_is_moved(self):
+        def warnings():
+            return [each for each in self.objects("status")[0]["warnings"] if "consumer" in each["summary"]]
+
+        self.cli("topic", "create", "log", "--max-messages=100")
+        self.cli("topic", "read", "log", "--consumer=c")
+        self.cli("topic", "append", "log", stdin="x\n" * 251)
+        loss = 'the consumer "c" of the topic "log" has lost 151 messages'
+        node.wait_until("status warns", lambda: any(loss in each["summary"] for each in warnings()))
+        self.assertIn("troupe topic seek", warnings()[0]["remedy"])
+        self.assertIn("\nLost\t151 messages that c had not read\n", self.cli("topic", "describe", "log"))
+        metrics = self.n1.http("/metrics")[2].decode()
+        for name, value in ("lag", 100), ("lost_messages", 151), ("near_retention", 1):
+            self.assertIn(f'troupe_topic_consumer_{name}{{consumer="c",topic="log"}} {value}\n', metrics)
+        self.cli("topic", "seek", "log", "c", "end")
+        node.wait_until("the warning ends", lambda: not warnings())
+
+    def test_a_cursor_is_moved_and_deleted(self):
+        self.cli("topic", "create", "log", "--max-messages=3")
+        self.cli("topic", "append", "log", "a", "b", "c", "d")
+        self.cli("topic", "read", "log", "--consumer=c", "--limit=1")
+        self.assertEqual(self.cli("topic", "seek", "log", "c", "4"), "OK  moved consumer c of topic log from 3 to 4\n")
+        cursor = {"topic": "log", "consumer": "c"}
+        self.assertEqual(self.objects("topic", "seek", "log", "c", "end"), [{**cursor, "previous": 4, "next": 5}])
+        self.assertEqual(self.objects("topic", "seek", "log", "c", "oldest"), [{**cursor, "previous": 5, "next": 2}])
+        for position in "0", "1", "6":
+            self.cli("topic", "seek", "log", "c", position, code=REFUSED, says="from 2 (oldest) to 5 (end)")
+        self.cli("topic", "seek", "log", "misspelled", "end", code=NO, says="does not exist")
+        self.cli("topic", "seek", "absent", "c", "end", code=NO, says="absent")
+        self.assertEqual(self.cli("topic", "read", "log", "--consumer=c", "-o", "raw"), "b\nc\nd\n")
+
+        self.assertEqual(self.objects("topic", "delete-consumer", "log", "c"), [{**cursor, "deleted": True}])
+        self.assertIn("does not exist", self.cli("topic", "delete-consumer", "log", "c", code=NO))
+        [topic] = self.objects("topic", "describe", "log")
+        self.assertEqual((topic["messages"], topic["consumers"]), (3, []))
 
     def test_an_append_with_a_key_is_made_once(self):
         self.cli("topic", "create", "log")
@@ -107,7 +144,8 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         for run in (1, 2):
             output = subprocess.check_output(example, text=True, timeout=node.DEADLINE)
             self.assertEqual(output, f'invoice for order 17\nOK {{"billed":{run}}}\n')
-        self.assertEqual(self.objects("topic", "list")[0]["consumers"], [{"name": "billing", "next": 3, "lag": 0}])
+        [topic] = self.objects("topic", "list")
+        self.assertEqual(topic["consumers"], [{"name": "billing", "next": 3, "lag": 0, "lost": 0}])
 
     def test_pools_are_listed_and_read(self):
         workers = worker_pools_pb2_grpc.WorkerPoolServiceStub(self.n1.channel)
@@ -158,6 +196,8 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
             ("topic read a --consumer=", "--consumer is empty"),
             ("topic append a b --follow", "--follow: not a flag of topic append"),
             ("topic append a --idempotency-key=k", "needs MESSAGE"),
+            ("topic seek a c soon", "POSITION must be oldest, end or a sequence number"),
+            ("topic delete-consumer a", "CONSUMER is missing"),
             ("pool quota a", "pool quota: SIZE is missing"),
             ("pool list", "needs one of workers, states, get"),
             ("pool get", "pool get: POOL is missing"),

@@ -284,6 +284,8 @@ class ConfirmationTest(ReplTest):
             ("actor replay counter --discard", "all dead letters of every actor of the type counter"),
             ("topic delete orders", "with its 2 messages and 0 consumers"),
             ("topic update orders --max-messages=1", "beyond the new limits"),
+            ("topic seek orders billing end", "skip or repeat messages"),
+            ("topic delete-consumer orders billing", "deletes the consumer billing"),
             ("auth role remove app", "deletes the role app"),
             ("auth user remove alice", "deletes the user alice"),
             (f"auth token revoke {token}", f"revokes the token {token.split('_')[1]}."),

@@ -439,6 +439,36 @@ class ActorTest(remedies.RemedyTest):
             self.troupe("ask", "book:a", "add")
 
 
+class TopicTest(remedies.RemedyTest):
+    def create_topic(self, consumers, messages):
+        self.add_node("--shards=1")
+        self.troupe("topic", "create", "log", "--max-messages=10")
+        self.troupe("-c", ";".join(f"topic read log --consumer=c{i}" for i in range(consumers)))
+        self.troupe("topic", "append", "log", *["x"] * messages)
+
+    def test_a_consumer_near_a_retention_limit(self):
+        self.create_topic(consumers=1, messages=8)
+        with self.remedy("start or speed up the consumer", alternatives=1):
+            self.follow(TOPIC="log", LIMIT="100")
+
+    def test_consumers_that_have_lost_messages(self):
+        self.create_topic(consumers=6, messages=11)
+        with self.remedy("to see the lags"):
+            self.assertIn("log", self.follow())
+            self.assertIn("1 message that c5 had not read", self.follow(TOPIC="log"))
+            self.troupe("-c", ";".join(f"topic read log --consumer=c{i}" for i in range(2, 6)))
+        with self.remedy("troupe topic seek", "if it is unused, run"):
+            self.follow(TOPIC="log", CONSUMER="c0", POSITION="end")
+            self.follow(TOPIC="log", CONSUMER="c1")
+
+    def test_many_consumers(self):
+        self.create_topic(consumers=800, messages=1)
+        with self.remedy("delete the unused ones with"):
+            self.follow(TOPIC="log", CONSUMER="c0")
+            # The warning ends below 75% of the limit.
+            self.troupe("-c", ";".join(f"topic delete-consumer log c{i}" for i in range(1, 60)))
+
+
 class KeyspaceTest(remedies.RemedyTest):
     def test_a_keyspace_near_its_quota(self):
         client = etcd_api.connect(self, self.add_node("--shards=1", etcd_api.LISTEN))

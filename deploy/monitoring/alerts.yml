@@ -311,6 +311,13 @@ groups:
         annotations:
           summary: "{{ $value }} actors of type {{ $labels.type }} have a blocked inbox."
           description: "Fix the errors that troupe actor list {{ $labels.type }} --attention shows, or run troupe actor skip {{ $labels.type }}:ID."
+      - alert: TroupeMessagesRetrying
+        expr: sum by (job, type) (troupe_virtual_retrying_messages) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} messages to actors of type {{ $labels.type }} have been retried for over five minutes."
+          description: "Fix the errors that troupe actor list {{ $labels.type }} --attention shows, or run troupe actor skip {{ $labels.type }}:ID."
       - alert: TroupeRemindersUnschedulable
         expr: sum by (job, type) (troupe_virtual_unschedulable_reminders) > 0
         labels:
@@ -327,3 +334,18 @@ groups:
         annotations:
           summary: "Actors of type {{ $labels.type }} cannot decode their stored state, and reject calls."
           description: "Run troupe actor list {{ $labels.type }} --attention for the errors, and deploy a program that reads the state."
+      - alert: TroupeConsumerNearRetention
+        expr: max by (job, topic, consumer) (troupe_topic_consumer_near_retention) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backlog of consumer {{ $labels.consumer }} has reached 80% of a retention limit of topic {{ $labels.topic }}."
+          description: "Start or speed up the consumer, or raise the limit with troupe topic update. If the consumer is unused, run troupe topic delete-consumer."
+      - alert: TroupeConsumerLostMessages
+        expr: max by (job, topic, consumer) (troupe_topic_consumer_lost_messages) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Topic {{ $labels.topic }} has dropped {{ $value }} messages that consumer {{ $labels.consumer }} had not read."
+          description: "Start the consumer, or move it on with troupe topic seek. If the consumer is unused, run troupe topic delete-consumer."

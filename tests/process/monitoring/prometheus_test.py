@@ -44,14 +44,24 @@ class PrometheusTest(tls_cluster.TlsTest):
             ("backlog", "down"): (2, 3), ("hosts", "down"): (0, 0), ("backlog", "up"): (4, 0), ("hosts", "up"): (0, 1),
             ("backlog", "idle"): (0, 0), ("stored_dead_letters", "up"): (1, 1), ("suspended_actors", "up"): (0, 1),
             ("blocked_inboxes", "up"): (1, 0), ("unschedulable_reminders", "up"): (0, 1),
-            ("stalled_workers", "up"): (0, 1),
+            ("stalled_workers", "up"): (0, 1), ("retrying_messages", "up"): (0, 1), ("retrying_messages", "idle"): (0, 0),
         }
         series = [{"series": f'troupe_virtual_{name}{{type="{kind}",instance="n{i}"}}', "values": f"{value}+0x30"}
                   for (name, kind), pair in values.items() for i, value in enumerate(pair, start=1)]
         firing = [{"labels": f'{{alertname="{alert}",type="{kind}"}}', "value": 1} for alert, kind in (
             ("TroupeBacklogWithoutWorker", "down"), ("TroupeDeadLettersStored", "up"), ("TroupeActorsSuspended", "up"),
-            ("TroupeInboxesBlocked", "up"), ("TroupeRemindersUnschedulable", "up"), ("TroupeWorkerStalled", "up"))]
+            ("TroupeInboxesBlocked", "up"), ("TroupeRemindersUnschedulable", "up"), ("TroupeWorkerStalled", "up"),
+            ("TroupeMessagesRetrying", "up"))]
         self.assert_firing(series, "type", firing)
+
+    def test_a_consumer_alerts_before_and_after_a_loss(self):
+        values = {"well": (0, 0), "slow": (1, 0), "late": (0, 151)}
+        series = [{"series": f'troupe_topic_consumer_{name}{{consumer="{consumer}"}}', "values": f"{value}+0x30"}
+                  for consumer, pair in values.items()
+                  for name, value in zip(("near_retention", "lost_messages"), pair, strict=True)]
+        firing = [{"labels": f'{{alertname="TroupeConsumer{alert}",consumer="{consumer}"}}', "value": 1}
+                  for alert, consumer in (("NearRetention", "slow"), ("LostMessages", "late"))]
+        self.assert_firing(series, "consumer", firing)
 
     def test_one_cluster_hides_no_alert_of_another(self):
         values = {"raft_leaders": (0, 64), "shards": (64, 64), "virtual_backlog": (5, 0), "virtual_hosts": (0, 1)}
@@ -119,6 +129,7 @@ class PrometheusTest(tls_cluster.TlsTest):
     def test_it_takes_our_metrics_and_an_alert_fires_when_a_node_is_killed(self):
         nodes = self.start_tls_cluster("--shards=64", "--metrics-listen=127.0.0.1:0", etcd_api.LISTEN)
         etcd_api.connect(self, nodes[0], "admin").Put(key=b"a")
+        self.admin(nodes[0], "-c", "topic create log; topic read log --consumer=c")  # for the dashboard's lag
         targets = [re.search(r"^ +metrics +http://(\S+)/metrics$", each.output(), re.MULTILINE).group(1) for each in nodes]
         with urllib.request.urlopen("http://%s/metrics" % targets[0], timeout=node.DEADLINE) as page:
             self.check("metrics", input=page.read().decode())

@@ -31,6 +31,8 @@ class CatchUpGate {
 
   // Whether a quorum of other replicas has committed entries beyond this replica's log.
   bool IsOutdated(const raft::Raft& raft) const { return committed_ > raft.log().last_index(); }
+  // Whether the shard has a quorum with free disk space without this replica.
+  bool OthersAcceptWrites(const raft::Raft& raft, Instant now) const;
   // From then until OnInstalled, the replica has only its log, term and vote. It appends nothing.
   void OnStateDropped() { state_dropped_ = true; }
   bool state_dropped() const { return state_dropped_; }
@@ -40,7 +42,6 @@ class CatchUpGate {
   // Returns false, as Admits does for the message that it drops.
   bool Pause(Instant now);
   Duration MaxPause() const;
-  bool OthersAcceptWrites(const raft::Raft& raft, Instant now) const;
 
   const ShardId shard_;
   const ReplicaHost& host_;

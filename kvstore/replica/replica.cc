@@ -206,7 +206,11 @@ void Replica::DropOutdatedState(Context& context) {
   if (!host_.map->replicated) return;
   // A read that is under way would find its keys missing.
   if (!p.reads.idle() || !p.reader.idle() || p.splitter.copying() || p.splitter.has_split() || p.state.paused()) return;
-  if (!host_.disk.space->ShouldDrop(shard_, p.state.id())) return;
+  if (SpaceAccount& account = *host_.disk.space; !account.ShouldDrop(shard_, p.state.id())) {
+    // The snapshot may not fit even after the drop, so a replica that its shard needs keeps the means to catch up by
+    // log.
+    if (!p.gate.OthersAcceptWrites(*p.raft, context.Now()) || !account.ShouldDropForHistory(p.state.id())) return;
+  }
   p.gate.OnStateDropped();
   p.state.Pause();
   *host_.condemned = p.state.id().value();  // if this actor restarts, it may still find the state intact

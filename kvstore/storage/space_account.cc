@@ -173,6 +173,8 @@ uint64_t SpaceAccount::OutdatedBytes() const {
 bool SpaceAccount::MayFreeSpaceFor(const Running& running, const Waiting& waiting) const {
   // A transfer that holds nothing may be asking again and again for a shard that no other node has any more.
   if (running.claim.use != SpaceUse::kSplit) return running.claim.bytes > 0 || running.has_written;
+  // The snapshot will replace the state that is being copied, and that state cannot be dropped during the copy.
+  if (waiting.claim.use == SpaceUse::kTransfer && waiting.claim.shard == running.claim.shard) return true;
   // A split can last for any time, as during a pause, so it must not hide a shortage that it does not cause.
   uint64_t held = UnwrittenBytes(running);
   for (const StateId state : running.states) held += BytesOf(state);
@@ -198,11 +200,8 @@ bool SpaceAccount::SplitShouldGiveWay() const {
   return false;
 }
 
-// A trim is a log entry, which an outdated replica cannot apply. So its history can only go with its whole state.
-bool SpaceAccount::OutdatedHistoryFillsDisk() const {
+bool SpaceAccount::FillsDisk(uint64_t history) const {
   if (!volumes_.has_value()) return false;
-  uint64_t history = 0;
-  for (const auto& [state, size] : sizes_) history += outdated_.contains(state) ? size.history_bytes : 0;
   if (history <= volumes_->reserve_bytes / kReservePerMinHistory) return false;
   if (volumes_->spare_bytes >= 0) return std::cmp_less(volumes_->spare_bytes, history);
   // If the disk would be full even without that history, then something else has filled it.
@@ -215,11 +214,26 @@ bool SpaceAccount::ShouldDrop(ShardId shard, StateId outdated) {
   if (transfer == waiting_.end() || BytesOf(outdated) == 0) return false;
   outdated_[outdated] = now_;
   // Outdated data is still better than none after a disaster, so it stays unless dropping it helps.
-  const bool helps_transfer = IsStuck(transfer->second) && MissingFor(transfer->second.claim.bytes) <= OutdatedBytes();
-  const bool helps_writes = sizes_.at(outdated).history_bytes > 0 && OutdatedHistoryFillsDisk();
-  if (!helps_transfer && !helps_writes) return false;
+  if (!IsStuck(transfer->second) || MissingFor(transfer->second.claim.bytes) > OutdatedBytes()) return false;
   outdated_.erase(outdated);
   reclaiming_until_ = now_ + kMeasurementsToReclaim;
+  return true;
+}
+
+// A trim is a log entry, which an outdated replica cannot apply. So its history can only go with its whole state.
+bool SpaceAccount::ShouldDropForHistory(StateId outdated) {
+  MutexLock lock(mutex_);
+  if (!outdated_.contains(outdated) || !sizes_.contains(outdated) || now_ < next_history_drop_) return false;
+  uint64_t history = 0;
+  for (const auto& [state, size] : sizes_) {
+    if (!outdated_.contains(state)) continue;
+    // The largest history goes first, and that may be enough.
+    if (size.history_bytes > sizes_.at(outdated).history_bytes) return false;
+    history += size.history_bytes;
+  }
+  if (!FillsDisk(history)) return false;
+  outdated_.erase(outdated);
+  next_history_drop_ = reclaiming_until_ = now_ + kMeasurementsToReclaim;
   return true;
 }
 

@@ -74,9 +74,10 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   bool AdmitCatchUp(uint64_t entry_bytes);
 
   // Call this repeatedly while a transfer of `shard` waits, and a quorum has confirmed that `outdated` is not needed.
-  // Returns true if that state should be dropped now: because nothing else will make the transfer fit, or because its
-  // history is filling the disk.
+  // Returns true if that state should be dropped now, because nothing else will make the transfer fit.
   bool ShouldDrop(ShardId shard, StateId outdated);
+  // For a state that ShouldDrop has just kept: whether it should be dropped anyway, because its history fills the disk.
+  bool ShouldDropForHistory(StateId outdated);
   // Whether a transfer waits for the space that a split holds. A replica that is behind puts its shard at risk, and the
   // split may even be waiting for that replica.
   bool SplitShouldGiveWay() const;
@@ -126,7 +127,7 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   uint64_t ReservedBytes() const TROUPE_REQUIRES(mutex_);
   uint64_t MissingFor(uint64_t bytes) const TROUPE_REQUIRES(mutex_);
   uint64_t OutdatedBytes() const TROUPE_REQUIRES(mutex_);
-  bool OutdatedHistoryFillsDisk() const TROUPE_REQUIRES(mutex_);
+  bool FillsDisk(uint64_t history) const TROUPE_REQUIRES(mutex_);
   // Whether `waiting` may fit once `running` has ended.
   bool MayFreeSpaceFor(const Running& running, const Waiting& waiting) const TROUPE_REQUIRES(mutex_);
   // Whether the work will not get its space from other work that ends, or from a state that was just dropped.
@@ -144,6 +145,7 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   std::map<std::pair<SpaceUse, ShardId>, Waiting> waiting_ TROUPE_GUARDED_BY(mutex_);
   std::map<StateId, int64_t> outdated_ TROUPE_GUARDED_BY(mutex_);  // when each was last passed to ShouldDrop
   int64_t reclaiming_until_ TROUPE_GUARDED_BY(mutex_) = 0;
+  int64_t next_history_drop_ TROUPE_GUARDED_BY(mutex_) = 0;
   uint64_t restore_bytes_ TROUPE_GUARDED_BY(mutex_) = 0;
   int64_t restore_until_ TROUPE_GUARDED_BY(mutex_) = 0;
   bool catching_up_ TROUPE_GUARDED_BY(mutex_) = true;  // whether the last AdmitCatchUp returned true

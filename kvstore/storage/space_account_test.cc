@@ -93,17 +93,27 @@ TEST_F(SpaceAccountTest, OutdatedStatesAreDroppedOneAtATimeAndOnlyIfThatHelps) {
 }
 
 TEST_F(SpaceAccountTest, AnOutdatedStateIsDroppedForItsHistoryOnlyIfThatFillsTheDisk) {
-  sizes_ = {{StateId(1), {.bytes = 150, .history_bytes = 50}}};
+  sizes_ = {{StateId(1), {.bytes = 150, .history_bytes = 40}}, {StateId(2), {.bytes = 150, .history_bytes = 10}}};
   const auto should_drop_at = [&](int64_t spare) {
     spare_ = spare;
-    Measure();
-    EXPECT_EQ(Transfer(1, 5000), nullptr);
-    return account_->ShouldDrop(1, StateId(1));
+    Measure(SpaceAccount::kMeasurementsToReclaim);
+    for (const ShardId shard : {1, 2}) {
+      EXPECT_EQ(Transfer(shard, 5000), nullptr);
+      EXPECT_FALSE(account_->ShouldDrop(shard, StateId(shard)));
+    }
+    EXPECT_FALSE(account_->ShouldDropForHistory(StateId(2))) << "the larger history goes first";
+    return account_->ShouldDropForHistory(StateId(1));
   };
   EXPECT_FALSE(should_drop_at(50));
   EXPECT_FALSE(should_drop_at(-91));
   EXPECT_TRUE(should_drop_at(49));
   EXPECT_TRUE(should_drop_at(-90));
+}
+
+TEST_F(SpaceAccountTest, ASplitGivesWayToTheSnapshotOfItsOwnShard) {
+  const auto split = account_->Reserve({.use = SpaceUse::kSplit, .shard = 2, .bytes = 600});
+  EXPECT_EQ(Transfer(2, 1001), nullptr);
+  EXPECT_TRUE(account_->SplitShouldGiveWay());
 }
 
 TEST_F(SpaceAccountTest, ASplitGivesWayToATransferThatWouldFitWithoutIt) {

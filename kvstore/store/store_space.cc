@@ -115,7 +115,7 @@ void Store::EraseParentsForSpace(Context& context) {
   for (const auto& [shard, replica] : around_.disk.logs.Copies()) {
     if (SplitOrderOf(wanted_, shard) != split::SplitOrder::kPublished) continue;
     const auto needs_its_space = [&, state = replica.state](ShardId heir) {
-      return around_.disk.space->ShouldDrop(heir, state);
+      return around_.disk.space->ShouldDrop(heir, state) || around_.disk.space->ShouldDropForHistory(state);
     };
     if (std::ranges::any_of(wanted_.shard_map().LiveShardsOf(shard), needs_its_space)) EraseUnlessInUse(shard, context);
   }

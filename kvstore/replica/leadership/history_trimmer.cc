@@ -30,7 +30,8 @@ bool HistoryTrimmer::IsWanted(const raft::Raft& raft, Instant now) const {
       // The snapshot includes the history. Watchers lose that only if the snapshot then fits, if need be in the place
       // of the follower's outdated state.
       const uint64_t saved = PeakBytes(size.bytes) - PeakBytes(size.bytes - size.history_bytes);
-      return transfer->missing_bytes <= saved + space->SizeOf(shard_).bytes;
+      const uint64_t missing = transfer->missing_bytes, droppable = space->SizeOf(shard_).bytes;
+      return missing <= saved || (missing > droppable && missing - droppable <= saved);
     }
     // A follower that is behind would not apply the trim, and so would ask for it again and again.
     return space->excess_history.contains(shard_) && peers_.IsCaughtUp(raft, peer.first, now);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
@@ -13,13 +14,16 @@
 namespace troupe::durable {
 namespace {
 
-constexpr char kUndoneTurnNote[] = "; the handler may have run, but this attempt committed nothing";
+constexpr char kHandlerNote[] = "; the handler may have run";
+constexpr char kUndoneTurnNote[] = ", but this attempt committed nothing";
 
 absl::Status MaybeDeliveredWithText(const absl::Status& error, absl::string_view text) {
   CallError::Reason reason = ErrorOfCall(error).reason();
   // Python's SDK of release 0.6 takes MAILBOX_FULL to mean that nothing was done, whatever the delivery says.
   if (reason == CallError::MAILBOX_FULL) reason = CallError::OVERLOADED;
-  return WithCallError(absl::Status(error.code(), text), reason, CallError::MAYBE_DELIVERED);
+  // That advice is safe only for a call that was not delivered.
+  const std::string cause = absl::StrReplaceAll(text, {{": retry later", ""}});
+  return WithCallError(absl::Status(error.code(), cause), reason, CallError::MAYBE_DELIVERED);
 }
 
 }  // namespace
@@ -135,7 +139,7 @@ absl::Status MaybeDelivered(const absl::Status& error) {
 
 absl::Status AfterUndoneTurn(const absl::Status& error) {
   if (ErrorOfCall(error).delivery() != CallError::NOT_DELIVERED) return error;
-  return MaybeDeliveredWithText(error, CauseOf(error) + kUndoneTurnNote);
+  return MaybeDeliveredWithText(error, absl::StrCat(CauseOf(error), kHandlerNote, kUndoneTurnNote));
 }
 
 bool IsAfterUndoneTurn(const absl::Status& error) { return CauseOf(error).ends_with(kUndoneTurnNote); }

@@ -334,7 +334,7 @@ TEST_F(JobTurnsTest, ACapacityIsThatOfALiveWorkerOrElseOfTheLastToConnect) {
 
 TEST_F(JobTurnsTest, BadInputChangesNothing) {
   for (const int64_t timeout_ms : {int64_t{0}, int64_t{-1}, 366 * 24 * kHourMs}) {
-    EXPECT_EQ(Act("probe:a", "append: 'a' " + Request("probe:b", 1, timeout_ms)), "MALFORMED NOT_DELIVERED");
+    EXPECT_EQ(Act("probe:a", "append: 'a' " + Request("probe:b", 1, timeout_ms)), "MALFORMED MAYBE_DELIVERED");
   }
   EXPECT_EQ(Act("probe:a", Repeated(Request("probe:b", 1, 1), kMaxTurnRows / 2 + 1)), "TOO_LARGE DELIVERED");
   EXPECT_EQ(Act("visitor:a", "deletes: true"), "MALFORMED DELIVERED");
@@ -350,7 +350,7 @@ TEST_F(JobTurnsTest, BadInputChangesNothing) {
   for (const char* effect : {"sends { timeout_ms: 1", "tells { timeout_ms: 1",
                              "sends { reply_method: 'note' timeout_ms: 18446744073709551615"}) {
     EXPECT_EQ(Call("clerk:a", "script", absl::StrCat(effect, " actor: 'clerk:a' method: 'add' json: '1' }")),
-              "MALFORMED NOT_DELIVERED");
+              "MALFORMED MAYBE_DELIVERED");
   }
   EXPECT_EQ(Call("clerk:a", "add", "0"), "1");
 }
@@ -365,7 +365,7 @@ TEST_F(Version11JobTurnsTest, WhatRelease04WouldIgnoreWaitsForTheUpgrade) {
       ActCall("probe:a", "deletes: true"), ActCall("probe:a", Request("probe:b", 1, 100)),
       MethodCall("clerk:a", "script", "deletes_actor: true"),
       MethodCall("clerk:a", "script", "sends { actor: 'clerk:b' method: 'peek' reply_method: 'note' timeout_ms: 1 }")};
-  for (const actor::v1::Call& call : calls) EXPECT_EQ(Ask(call), "UPGRADE_NEEDED NOT_DELIVERED");
+  for (const actor::v1::Call& call : calls) EXPECT_EQ(Ask(call), "UPGRADE_NEEDED MAYBE_DELIVERED");
   EXPECT_EQ(Tell(ActCall("probe:c", "")), "UPGRADE_NEEDED NOT_DELIVERED");
   last_error_ = Connect("n1", Clerk(1)).ended.value_or(absl::OkStatus());
   EXPECT_TRUE(absl::IsFailedPrecondition(last_error_) && LastErrorSays("upgrade finalize")) << last_error_;

@@ -93,7 +93,9 @@ ExitCode PrintCallFailure(CommandCall call, const absl::Status& status) {
   std::string text = Harmless(cause);
   if (!advice.remedy.empty()) absl::StrAppend(&text, "\n  ", advice.remedy);
   if (error.delivery() == CallError::MAYBE_DELIVERED) absl::StrAppend(&text, "\n  ", RetryWarning(call.invocation));
-  return call.print.Error(text, advice.code);
+  // Scripts retry what was rejected for overload, which is safe only if no handler has started.
+  const bool may_have_run = error.reason() == CallError::OVERLOADED && error.delivery() == CallError::MAYBE_DELIVERED;
+  return call.print.Error(text, may_have_run ? ExitCode::kUnavailable : advice.code);
 }
 
 // Calls `send` with the command's actor, message, payload and options.

@@ -101,6 +101,12 @@ TEST_F(ActorCommandsTest, AFailureGivesCauseDeliveryAndRemedy) {
                 text);
 }
 
+TEST_F(ActorCommandsTest, OverloadAfterTheTurnHasTheExitCodeOfAnUnknownOutcome) {
+  actors_.failure =
+      ActorApi::WithCallError(absl::ResourceExhaustedError("full"), CallError::OVERLOADED, CallError::MAYBE_DELIVERED);
+  EXPECT_THAT(Do("ask a M"), EndsWith("may handle it twice\n|4"));
+}
+
 TEST_F(ActorCommandsTest, TheExitCodeFollowsTheReasonAndNotTheStatusCode) {
   const std::pair<CallError::Reason, std::string> cases[] = {{CallError::UNKNOWN_ACTOR, "|1"},
                                                              {CallError::APPLICATION, "|1"},

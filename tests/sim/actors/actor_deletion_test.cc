@@ -31,7 +31,7 @@ TEST_F(ActorDeletionTest, DeletionEndsASuspensionForAJournalThatTheClassLacks) {
     head.mutable_journal()->set_snapshot(3);
     row = head.SerializeAsString();
   });
-  ASSERT_EQ(Act("probe:a", "append: 'b'"), "SUSPENDED NOT_DELIVERED");
+  ASSERT_EQ(Act("probe:a", "append: 'b'"), "SUSPENDED MAYBE_DELIVERED");
   EXPECT_TRUE(Delete("probe:a").value());
   EXPECT_EQ(Act("probe:a", "append: 'new'"), "new");
   RestartAll();

@@ -232,13 +232,14 @@ TEST_F(ActorMessagesTest, ACppActorSendsRequestsAndAsksInJson) {
   EXPECT_EQ(Ask(RelayCall("probe:c", "actor: 'clerk:b' method: 'add' json: '1'")), "APPLICATION DELIVERED");
   EXPECT_TRUE(LastErrorSays("a turn that may run again")) << last_error_;
   EXPECT_EQ(Ask(RelayCall("probe:c", "actor: 'clerk:b' method: 'add' json: '1' idempotency_key: 'k'")), "6");
-  EXPECT_EQ(Act("probe:a", "sends { actor: 'clerk:b' method: 'add' json: '{' }"), "MALFORMED NOT_DELIVERED");
+  EXPECT_EQ(Act("probe:a", "sends { actor: 'clerk:b' method: 'add' json: '{' }"), "MALFORMED MAYBE_DELIVERED");
 }
 
 TEST_F(ActorMessagesTest, ProtobufForAWorkersActorFailsWithTheRemedyAlsoWhileNoWorkerRuns) {
   for (int round = 0; round < 2; ++round) {
     for (const char* how : {"", "tag: 1", "tell: true"}) {
-      EXPECT_EQ(Act("probe:a", StrCat("append: 'x' sends { actor: 'clerk:b' ", how, " }")), "MALFORMED NOT_DELIVERED");
+      EXPECT_EQ(Act("probe:a", StrCat("append: 'x' sends { actor: 'clerk:b' ", how, " }")),
+                "MALFORMED MAYBE_DELIVERED");
       EXPECT_TRUE(LastErrorSays("troupe::JsonMessage")) << last_error_;
     }
     EXPECT_EQ(Ask(RelayCall("probe:a", "actor: 'clerk:b'")), "APPLICATION DELIVERED");
@@ -375,7 +376,7 @@ TEST_F(ActorMessagesUpgradeTest, WhatRelease03WouldMisreadWaitsForTheUpgrade) {
                                               ActCall("probe:a", "sends { actor: 'clerk:b' method: 'get' tag: 1 }"),
                                               ActCall("probe:a", remind("@daily")),
                                               ActCall("probe:a", remind("1,0/5 * * * *"))};
-  for (const actor::v1::Call& call : calls) EXPECT_EQ(Ask(call), "UPGRADE_NEEDED NOT_DELIVERED");
+  for (const actor::v1::Call& call : calls) EXPECT_EQ(Ask(call), "UPGRADE_NEEDED MAYBE_DELIVERED");
   EXPECT_EQ(Act("probe:a", "append: 'a' passivate: true sends { actor: 'clerk:b' method: 'add' json: '1' }" +
                                remind("*/5 1-9/2 * * *")),
             "a");

@@ -26,7 +26,7 @@ struct BankCall {
   std::vector<test::ledger::Statement> statements;
   // An attempt got a handler's error that all retries must get too.
   bool rejected = false;
-  // The attempts that did not end with NOT_DELIVERED, or with a transient error under an idempotency key.
+  // The attempts that did not end with NOT_DELIVERED, an undone turn, or a transient error under an idempotency key.
   int maybe_delivered = 0;
 };
 

@@ -23,7 +23,8 @@ bool RecordResult(BankCall& call, bool has_key, const durable::CallResult& resul
   }
   const std::optional<CallError> error = CallErrorOf(result.status());
   CHECK(error.has_value()) << "an error without a CallError: " << result.status();
-  if (error->delivery() == CallError::NOT_DELIVERED) --call.maybe_delivered;
+  if (error->delivery() == CallError::NOT_DELIVERED || durable::IsAfterUndoneTurn(result.status()))
+    --call.maybe_delivered;
   if (error->reason() != CallError::APPLICATION) return false;
   // This attempt has no effect, but another one with the same key runs the handler again.
   if (has_key && durable::IsTransientCode(result.status().code())) {

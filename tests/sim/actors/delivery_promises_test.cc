@@ -279,6 +279,7 @@ TEST_F(DeliveryPromisesTest, AnAskThatIsRefusedAfterItsTurnSaysSoAndLeavesItsKey
   EXPECT_EQ(Ask(buy), "OVERLOADED MAYBE_DELIVERED");
   EXPECT_TRUE(absl::IsResourceExhausted(last_error_));
   EXPECT_TRUE(LastErrorSays("the handler may have run, but this attempt committed nothing"));
+  EXPECT_FALSE(LastErrorSays("retry later"));
   EXPECT_EQ(Runs("charged"), 1);
   EXPECT_EQ(Tell(ActCall("probe:shop", "")), "MAILBOX_FULL NOT_DELIVERED");
   world_.broken = false;

@@ -109,7 +109,7 @@ TEST_F(OverflowTest, CongestionReachesTheClientsOfHeavySendersAndEndsWithItsCaus
     EXPECT_EQ(Tell(ActCall(actor, "")), "MAILBOX_FULL NOT_DELIVERED");
     EXPECT_TRUE(LastErrorSays("the inbox of probe:c is full")) << last_error_;
   }
-  EXPECT_EQ(Act("probe:a", through_b), "MAILBOX_FULL NOT_DELIVERED");
+  EXPECT_EQ(Act("probe:a", through_b), "OVERLOADED MAYBE_DELIVERED");
   EXPECT_EQ(Act("probe:a", "append: 'quiet'"), "quiet");
   for (int i = 0; i < 2; ++i) ActAndDeliver("probe:light", Sends("probe:c", 1));
   Drain();

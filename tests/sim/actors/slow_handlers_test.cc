@@ -56,7 +56,7 @@ class IndependentAsksTest : public SlowHandlerTest {
   void ReleaseAll() {
     for (auto& turn : world_.held) turn.release(absl::OkStatus());
   }
-  size_t Cycles() const { return static_cast<size_t>(std::ranges::count(results_, "CALL_CYCLE NOT_DELIVERED")); }
+  size_t Cycles() const { return static_cast<size_t>(std::ranges::count(results_, "CALL_CYCLE MAYBE_DELIVERED")); }
 
   std::vector<std::string> results_;
 };

@@ -256,11 +256,11 @@ TEST_F(TurnTest, TheLargestTurnCommits) {
 
 TEST_F(TurnTest, AnInvalidEffectCommitsNothing) {
   Act("probe:a", "append: 'a'");
-  EXPECT_EQ(ActWithEffects("sends { actor: 'nobody:b' }"), "UNKNOWN_ACTOR NOT_DELIVERED");
-  EXPECT_EQ(ActWithEffects("sends { actor: 'probe:b' stranger: true }"), "UNKNOWN_MESSAGE NOT_DELIVERED");
+  EXPECT_EQ(ActWithEffects("sends { actor: 'nobody:b' }"), "UNKNOWN_ACTOR MAYBE_DELIVERED");
+  EXPECT_EQ(ActWithEffects("sends { actor: 'probe:b' stranger: true }"), "UNKNOWN_MESSAGE MAYBE_DELIVERED");
   for (const char* ending : {"sends { actor: 'visitor:b' }", "sends { actor: 'probe:' }", "reminders { after_ms: 1 }",
                              "reminders { name: 'x' every_ms: 99 }", "reminders { name: 'x' cron: '61 * * * *' }"}) {
-    EXPECT_EQ(ActWithEffects(ending), "MALFORMED NOT_DELIVERED") << ending;
+    EXPECT_EQ(ActWithEffects(ending), "MALFORMED MAYBE_DELIVERED") << ending;
   }
   ExpectNoEffects();
 }
@@ -395,10 +395,10 @@ TEST_F(TurnTest, NestedAsksMayReadAndNeedAKeyToWrite) {
 
 TEST_F(TurnTest, ACallCycleFailsAtOnceAndCommitsNothing) {
   const Instant began = cluster_.Now();
-  EXPECT_EQ(Ask(RelayCall("probe:a", "actor: 'probe:a'")), "CALL_CYCLE NOT_DELIVERED");
+  EXPECT_EQ(Ask(RelayCall("probe:a", "actor: 'probe:a'")), "CALL_CYCLE MAYBE_DELIVERED");
   EXPECT_TRUE(LastErrorSays("call cycle")) << last_error_;
   EXPECT_EQ(Ask(RelayCall("probe:a", "actor: 'probe:b' idempotency_key: 'k' relay { actor: 'probe:a' }")),
-            "CALL_CYCLE NOT_DELIVERED");
+            "CALL_CYCLE MAYBE_DELIVERED");
   EXPECT_TRUE(absl::IsFailedPrecondition(last_error_)) << last_error_;
   EXPECT_TRUE(LastErrorSays("probe:a -> probe:b -> probe:a")) << last_error_;
   EXPECT_LT(cluster_.Now() - began, Seconds(1));
@@ -419,7 +419,7 @@ TEST_F(TurnTest, StateThatCannotBeDecodedSuspendsTheActorAndIsKept) {
   const std::string intact = Head("probe:a").state().protobuf();
   store("\xff");
   // The owner's copy is now out of date, so the fence rejects the commit.
-  EXPECT_EQ(Act("probe:a", "append: 'asked'"), "SUSPENDED NOT_DELIVERED");
+  EXPECT_EQ(Act("probe:a", "append: 'asked'"), "SUSPENDED MAYBE_DELIVERED");
   EXPECT_EQ(Read("probe:a"), "SUSPENDED NOT_DELIVERED");
   EXPECT_EQ(Tell(ActCall("probe:a", "append: 'told'")), "accepted");
   cluster_.RunFor(Minutes(1));
@@ -433,7 +433,7 @@ TEST_F(TurnTest, AHeadThatCannotBeParsedSuspendsTheActorAndIsKept) {
   const std::string key = durable::ActorKeys("probe:a").Head();
   Act("probe:a", "append: 'a'");
   EditRow(key, [](std::string& row) { row = "\xff"; });
-  EXPECT_EQ(Act("probe:a", "append: 'b'"), "SUSPENDED NOT_DELIVERED");
+  EXPECT_EQ(Act("probe:a", "append: 'b'"), "SUSPENDED MAYBE_DELIVERED");
   EXPECT_EQ(Tell(ActCall("probe:a", "append: 'c'")), "SUSPENDED NOT_DELIVERED");
   EditRow(key, [](std::string& row) { EXPECT_EQ(row, "\xff"); });
 }

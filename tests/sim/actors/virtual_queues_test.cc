@@ -326,7 +326,7 @@ TEST_F(ReminderTest, TicksCannotGrowABlockedInboxWithoutLimit) {
   };
   constexpr size_t kRounds = 2 * kMaxQueueMessages / kMaxReminders;
   for (size_t round = 0; round < kRounds; ++round) ASSERT_TRUE(remind(round).starts_with("set")) << last_error_;
-  EXPECT_EQ(remind(kRounds), "MAILBOX_FULL NOT_DELIVERED");
+  EXPECT_EQ(remind(kRounds), "OVERLOADED MAYBE_DELIVERED");
   EXPECT_EQ(Head("probe:a").inbox().size(), 1 + 2 * kMaxQueueMessages);
 }
 

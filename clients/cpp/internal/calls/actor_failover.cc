@@ -96,7 +96,8 @@ void ActorFailover::OnFailure(const Attempt& attempt, const absl::Status& status
   // This is how a node refuses to retry a call to an actor that is not durable. The earlier error says more.
   const bool retry_refused = attempt.retry && ActorApi::CallErrorOf(status).reason() == CallError::CONNECTION_LOST;
   if (!undelivered) {
-    if (!retry_refused || unknown_.ok()) unknown_ = failure;
+    // A first attempt that fails late knows nothing of the retries, so its text may say that nothing was committed.
+    if ((attempt.retry && !retry_refused) || unknown_.ok()) unknown_ = failure;
   } else if (rejection_.ok() || error.reason() != CallError::REASON_UNSPECIFIED) {
     rejection_ = failure;
   }

@@ -17,6 +17,10 @@ namespace troupe {
 namespace {
 
 constexpr size_t kMaxNamedConsumers = 5;
+// One busy topic has all topics of its shard measured again. With thousands of them, that must not become a steady
+// load.
+constexpr int kPausePerRefreshTime = 9;
+constexpr Duration kMaxRefreshPause = absl::Seconds(40);
 
 struct RefreshLag {};
 
@@ -27,8 +31,10 @@ class LagRefresher : public Actor<LagRefresher> {
   void Started(Context& context) { context.After(LagMonitor::kInterval, RefreshLag{}); }
 
   Task<> Handle(RefreshLag, Context& context) {
+    const Instant began = context.Now();
     co_await monitor_->Refresh();
-    context.After(LagMonitor::kInterval, RefreshLag{});
+    const Duration pause = kPausePerRefreshTime * (context.Now() - began);
+    context.After(std::clamp(pause, LagMonitor::kInterval, kMaxRefreshPause), RefreshLag{});
   }
 
  private:

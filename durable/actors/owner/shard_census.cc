@@ -75,7 +75,10 @@ bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
     type.unschedulable_reminders -= before.mapped().unschedulable_reminders;
     --waiting_actors_;
   }
-  if (waiting.any() && waiting_actors_ == kMaxWaitingActors * scale_.memory) {
+  // A rate-limited backlog is retried as a whole. Its type takes at most half of the entries that the others leave, so
+  // that their trouble is still reported.
+  const size_t kept_free = waiting.retrying_since_ms != 0 && !waiting.flooded ? type.by_actor.size() : 0;
+  if (waiting.any() && waiting_actors_ + kept_free >= kMaxWaitingActors * scale_.memory) {
     waiting_capped_ = true;
   } else if (waiting.any()) {
     type.by_actor.emplace(hash, WaitingCounts{waiting.overdue_reminders, waiting.blocked,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -114,6 +115,9 @@ func (c *Client) giveUp(ctx context.Context, failure *Error, maybeDone bool) err
 		result.cause = ctx.Err()
 	}
 	result.OutcomeUnknown = maybeDone
+	if maybeDone { // A node knows only about the attempt that it has refused.
+		result.Message = strings.TrimSuffix(result.Message, "; the message was not delivered")
+	}
 	return &result
 }
 

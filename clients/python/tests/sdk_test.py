@@ -201,6 +201,27 @@ class RetryTest(ScriptedNode):
         self.assertGreater(await self.client.actor("a:1").ask("m", idempotency_key="k", timeout=300), 120)
         self.assertGreater(await self.client.actor("exposed").ask("m", timeout=300), 120)
 
+    async def test_a_lasting_error_that_may_have_been_delivered_has_an_unknown_outcome(self) -> None:
+        async def answer(requests: list[actor_pb2.Call], context: grpc.aio.ServicerContext) -> None:
+            code, reason = requests[-1].message.split()
+            await fail(context, code, CallError.Reason.Value(reason), CallError.MAYBE_DELIVERED)
+
+        requests = self.serve("Ask", actor_pb2.Call, answer)
+        cases = {
+            "RESOURCE_EXHAUSTED MAILBOX_FULL": troupe.TroupeError,
+            "UNIMPLEMENTED UNKNOWN_MESSAGE": troupe.TroupeError,
+            "FAILED_PRECONDITION CALL_CYCLE": troupe.FailedPreconditionError,
+            "ABORTED APPLICATION": troupe.AbortedError,
+            "PERMISSION_DENIED DENIED": troupe.AccessError,
+        }
+        for status, cause in cases.items():
+            with self.assertRaises(troupe.UnknownOutcomeError) as caught:
+                await self.client.actor("a:1").ask(status, idempotency_key="k")
+            self.assertEqual(f"{caught.exception.code.name} {caught.exception.reason}", status)
+            self.assertIsInstance(caught.exception, cause)
+            self.assertNotIsInstance(caught.exception, troupe.OverloadedError)
+        self.assertEqual(len(requests), len(cases))
+
     async def test_a_call_ends_when_the_node_refuses_to_repeat_it(self):
         async def answer(_, context):
             await fail(context, "UNKNOWN", CallError.CONNECTION_LOST, CallError.MAYBE_DELIVERED)

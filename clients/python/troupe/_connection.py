@@ -17,7 +17,7 @@ from ._encoding import Duration, to_seconds
 from ._fork import keep_forever, on_fork
 from ._proto import kv_pb2
 from ._relay import RelayedChannel
-from ._retry import Failure, RequestIds, Retry, classify, pauses
+from ._retry import Failure, RequestIds, Retry, classify, final_error, pauses
 from ._tracing import trace, with_traceparent
 from ._watchdog import Watchdog
 from .errors import (
@@ -28,7 +28,6 @@ from .errors import (
     InvalidArgumentError,
     TroupeError,
     UnavailableError,
-    UnknownOutcomeError,
 )
 
 R = TypeVar("R")
@@ -340,12 +339,7 @@ class Connection:
                 break
             await asyncio.sleep(min(pause, last_start - time.monotonic()))
         assert failure is not None
-        if doubt and (failure.in_doubt or failure.refused):
-            last = "" if doubt is failure.error else f"; the last attempt failed too: {failure.error}"
-            raise UnknownOutcomeError(f"the call may have taken effect: {doubt}{last}", reason=doubt.reason)
-        if failure.in_doubt and type(failure.error) is TroupeError:
-            raise UnavailableError(str(failure.error), reason=failure.error.reason)
-        raise failure.error
+        raise final_error(rpc.path, failure, doubt)
 
     async def _attempt(
         self, node: int, rpc: Rpc[R], request: Any, deadline: float, hold: float, limit: float, send_before: float

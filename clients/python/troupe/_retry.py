@@ -9,8 +9,18 @@ from collections.abc import Iterator
 from typing import Any
 
 from ._channel import StatusError
+from ._doubt import with_unknown_outcome
 from ._proto import actor_pb2, kv_pb2, status_details_pb2
-from .errors import AccessError, Code, FailedPreconditionError, OverloadedError, TroupeError, error_for
+from .errors import (
+    AccessError,
+    Code,
+    FailedPreconditionError,
+    OverloadedError,
+    TroupeError,
+    UnavailableError,
+    UnknownOutcomeError,
+    error_for,
+)
 
 _CallError = actor_pb2.CallError
 UNANSWERED = (Code.UNAVAILABLE, Code.UNKNOWN, Code.CANCELLED, Code.DEADLINE_EXCEEDED)
@@ -53,18 +63,37 @@ def classify(status: StatusError) -> Failure:
         error.version = kv_pb2.KeyState.FromString(details["troupe.kv.v1.KeyState"]).version
 
     if call.delivery == _CallError.DELIVERED or call.reason == _CallError.APPLICATION:
-        return Failure(error, transient=False, refused=False)
+        in_doubt = call.delivery == _CallError.MAYBE_DELIVERED
+        return Failure(error, transient=False, in_doubt=in_doubt, refused=call.delivery == _CallError.NOT_DELIVERED)
     busy = isinstance(error, OverloadedError) and ("google.rpc.RetryInfo" in details or error.reason == "OVERLOADED")
     # This is how gRPC reports a stream that broke while it was writing.
     broken = code == Code.INTERNAL and ("RST_STREAM" in message or "Internal error from Core" in message)
     transient = code in UNANSWERED or busy or broken
     if call.delivery:
         undelivered = call.delivery == _CallError.NOT_DELIVERED
-        return Failure(error, transient, in_doubt=transient and not undelivered, refused=undelivered)
+        return Failure(error, transient, in_doubt=not undelivered, refused=undelivered)
     # A broken connection is UNAVAILABLE too, so only details prove a refusal.
     not_applied = (code == Code.UNAVAILABLE and bool(details)) or (transient and "troupe.kv.v1.NotApplied" in details)
     refused = not_applied or isinstance(error, AccessError | OverloadedError)
     return Failure(error, transient, in_doubt=transient and not refused, refused=refused)
+
+
+def final_error(path: str, last: Failure, doubt: TroupeError | None) -> TroupeError:
+    """The error of a call that is given up. `doubt` is that of its first attempt which may have taken effect."""
+    error = last.error
+    # An acknowledged publish that has used up its attempts has a definite result: subscribers have rejected it.
+    if error.reason == "APPLICATION" and path.endswith("/PublishAcked"):
+        return error
+    if doubt and last.in_doubt and not (last.transient or last.refused):
+        return with_unknown_outcome(error)
+    if doubt and (last.in_doubt or last.refused):
+        also = "" if doubt is error else f"; the last attempt failed too: {error}"
+        # A node knows only about the attempt that it has refused.
+        also = also.removesuffix("; the message was not delivered")
+        return UnknownOutcomeError(f"the call may have taken effect: {doubt}{also}", reason=doubt.reason)
+    if last.in_doubt and last.transient and type(error) is TroupeError:
+        return UnavailableError(str(error), reason=error.reason)
+    return error
 
 
 def pauses(nodes: int) -> Iterator[float]:

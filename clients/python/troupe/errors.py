@@ -49,7 +49,10 @@ def _without_init(cls: type[TroupeError]) -> TroupeError:
 
 
 class UnknownOutcomeError(TroupeError):
-    """The write or message may have taken effect, or may still do so."""
+    """The write or message may have taken effect, or may still do so. A handler whose turn was undone counts too.
+
+    If a node has given a lasting cause, the error has that code and its class too, such as InvalidArgumentError.
+    """
 
     code = Code.UNKNOWN
 

@@ -50,7 +50,9 @@ export class UnknownOutcomeError extends TroupeError {
   override name = "UnknownOutcomeError";
 
   constructor(cause: TroupeError) {
-    super(cause.code, `the outcome is unknown: ${cause.message}`, cause.reason);
+    // A node knows only about the attempt that it has refused.
+    const text = cause.message.replace(/; the message was not delivered$/, "");
+    super(cause.code, `the outcome is unknown: ${text}`, cause.reason);
   }
 }
 

@@ -60,7 +60,10 @@ sealed class TroupeException implements Exception {
 /// The call may have taken effect, or may still do so.
 final class UnknownOutcomeException extends TroupeException {
   UnknownOutcomeException(TroupeException cause)
-    : super(cause.code, 'the outcome is unknown: ${cause.message}', cause.reason);
+    : super(cause.code, 'the outcome is unknown: ${cause.message.replaceFirst(_refusal, '')}', cause.reason);
+
+  // A node knows only about the attempt that it has refused.
+  static final _refusal = RegExp(r'; the message was not delivered$');
 }
 
 /// No node served the call in time, or a queue is full. Nothing was done, and a later call may succeed.

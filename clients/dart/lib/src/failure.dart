@@ -52,7 +52,7 @@ final class Failure implements Exception {
     final reason = _reasons['${call.json['reason']}'.replaceAll('_', '')];
     final delivery = call.json['delivery'];
     final error = exceptionFor(code, message, reason);
-    if (delivery == 'DELIVERED' || reason == Reason.application) {
+    if (delivery == 'DELIVERED' || (reason == Reason.application && delivery != 'NOT_DELIVERED')) {
       // UnavailableException would promise that nothing was done.
       final result = error is UnavailableException ? RequestException(code, message, reason) : error;
       return Failure(result, Outcome.answered, transient: false);

@@ -141,6 +141,26 @@ class RetryTest(HostingScenario):
         self.assertEqual(attempts, 3)
         self.assertGreaterEqual(took_ms, 400 + 600)
 
+    def shortest_pause(self, ms: int, **retry: bool) -> int:
+        """Among messages whose one pause is the policy's longest. Jitter shortens that, and load lengthens it."""
+        self.name += "x"
+        self.host(self.peer, retry={"max_attempts": 2, "initial_backoff_ms": ms, "max_backoff_ms": ms, **retry})
+        actors = range(12)
+        for actor_id in actors:
+            self.sdk.call("tell", actor=self.actor(actor_id), method="fail", arg=1)
+        node.wait_until("all are dead letters", lambda: all(map(self.dead_letters, actors)), ms / 1000 + node.DEADLINE)
+        return min(letter.failed_ms - letter.sent_ms for [letter] in map(self.dead_letters, actors))
+
+    def test_the_backoff_has_jitter(self) -> None:
+        # On a busy machine, only the jitter of a long pause exceeds the time of the turns.
+        for ms in (1200, 6000, 30_000):
+            if (shortest := self.shortest_pause(ms)) < ms:
+                break
+        self.assertIn(shortest, range(ms * 5 // 6, ms))
+
+    def test_the_policy_turns_jitter_off(self) -> None:
+        self.assertGreaterEqual(self.shortest_pause(1200, no_jitter=True), 1200)
+
     def test_the_policy_limits_the_duration(self) -> None:
         attempts, took_ms = self.fail_for_good(max_duration_ms=2000, initial_backoff_ms=10, backoff_multiplier=1)
         self.assertGreater(attempts, 5)

@@ -63,6 +63,9 @@ type RetryPolicy struct {
 	Multiplier float64
 	// MaxBackoff is the longest pause. The default is a minute, or InitialBackoff if that is longer; the limit an hour.
 	MaxBackoff time.Duration
+	// NoJitter makes the pauses exact. Otherwise a node varies each by up to 20%, within MaxBackoff, so that messages that
+	// fail together return apart.
+	NoJitter bool
 }
 
 // MethodOption modifies Handle.
@@ -124,7 +127,7 @@ func (t *ActorType[S]) declaration() (*actorv1.HostRequest_Type, error) {
 		Retry: &actorv1.RetryPolicy{
 			MaxAttempts: uint32(t.Retry.MaxAttempts), MaxDurationMs: millis(t.Retry.MaxDuration),
 			InitialBackoffMs: millis32(t.Retry.InitialBackoff), BackoffMultiplier: t.Retry.Multiplier,
-			MaxBackoffMs: millis32(t.Retry.MaxBackoff),
+			MaxBackoffMs: millis32(t.Retry.MaxBackoff), NoJitter: t.Retry.NoJitter,
 		},
 	}, nil
 }

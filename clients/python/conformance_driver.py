@@ -305,6 +305,7 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
             initial_backoff=policy.seconds("initial_backoff_ms"),
             multiplier=policy.get("backoff_multiplier") or None,
             max_backoff=policy.seconds("max_backoff_ms"),
+            jitter=not policy.get("no_jitter"),
         ),
     )(Extended if c.get("extended") else Counter)
     return worker

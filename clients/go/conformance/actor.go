@@ -77,6 +77,7 @@ func counterType[S any, Counting interface {
 		Retry: troupe.RetryPolicy{
 			MaxAttempts: c.Retry.MaxAttempts, MaxDuration: millis(c.Retry.MaxDurationMs), Multiplier: c.Retry.Multiplier,
 			InitialBackoff: millis(c.Retry.InitialBackoffMs), MaxBackoff: millis(c.Retry.MaxBackoffMs),
+			NoJitter: c.Retry.NoJitter,
 		},
 	}
 	troupe.Handle(t, "add", func(_ context.Context, t *troupe.Turn[S], n int64) (int64, error) {

@@ -66,6 +66,7 @@ type command struct {
 		InitialBackoffMs int64   `json:"initial_backoff_ms"`
 		Multiplier       float64 `json:"backoff_multiplier"`
 		MaxBackoffMs     int64   `json:"max_backoff_ms"`
+		NoJitter         bool    `json:"no_jitter"`
 	}
 
 	Topic, To, Pattern, Group, Client, Consumer, Filter string

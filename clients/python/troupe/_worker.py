@@ -38,6 +38,8 @@ class RetryPolicy:
     initial_backoff: Duration | None = None
     multiplier: float | None = None
     max_backoff: Duration | None = None
+    # A node varies each pause by up to 20%, within max_backoff, so that messages that fail together return apart.
+    jitter: bool = True
 
     def __post_init__(self) -> None:
         self._wire()
@@ -55,6 +57,7 @@ class RetryPolicy:
             initial_backoff_ms=first,
             backoff_multiplier=self.multiplier,
             max_backoff_ms=longest,
+            no_jitter=not self.jitter,
         )
 
 

@@ -64,7 +64,7 @@ export interface Command {
   fail?: boolean;
   inbox_capacity?: number;
   turn_timeout_ms?: number;
-  retry?: Partial<Record<RetryField, number>>;
+  retry?: Partial<Record<RetryField, number>> & { no_jitter?: boolean };
   ms?: number;
   rewind?: boolean;
   topic: string;

@@ -187,6 +187,7 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
       initialBackoffMs: retry.initial_backoff_ms,
       backoffMultiplier: retry.backoff_multiplier,
       maxBackoffMs: retry.max_backoff_ms,
+      jitter: retry.no_jitter ? false : undefined,
     },
     methods: {
       ...common,

@@ -41,6 +41,11 @@ export interface RetryPolicy {
   backoffMultiplier?: number;
   /** The default is a minute; at most an hour. */
   maxBackoffMs?: number;
+  /**
+   * Unless this is false, a node varies each pause by up to 20%, within `maxBackoffMs`, so that messages that fail
+   * together return apart.
+   */
+  jitter?: boolean;
 }
 
 export interface DurableDefinition<

@@ -20,6 +20,7 @@ function declareRetry(name: string, policy: RetryPolicy): MessageInitShape<typeo
     initialBackoffMs,
     backoffMultiplier,
     maxBackoffMs: inRange(`${name}.maxBackoffMs`, policy.maxBackoffMs, initialBackoffMs ?? 1, HOUR_MS),
+    noJitter: policy.jitter === false,
   };
 }
 

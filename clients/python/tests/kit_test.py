@@ -140,6 +140,32 @@ class Scenarios:
         self.assertLess(self.do(lambda ctx: ctx.version), self.do(lambda ctx: ctx.delete_state() or ctx.version))
         self.assertEqual(self.kit.state("box:a"), {"n": 0})
 
+    def test_an_undone_turn_has_an_unknown_outcome_and_leaves_its_key_unused(self) -> None:
+        targets = ["cell:b", "none:b", "box:b"]
+        send = self.turn(lambda ctx: ctx.send(targets.pop(0), "add", 1))
+        for cause in (troupe.InvalidArgumentError, troupe.NotFoundError):
+            with self.assertRaisesRegex(cause, "the handler may have run") as caught:
+                self.kit.ask("box:a", "do", send, idempotency_key="k")
+            self.assertIsInstance(pickle.loads(pickle.dumps(caught.exception)), troupe.UnknownOutcomeError)
+        self.kit.ask("box:a", "do", send, idempotency_key="k")
+        self.assertEqual(self.kit.state("box:b"), {"n": 1})
+
+    def test_due_reminders_run_earliest_first_and_before_a_later_message(self) -> None:
+        def begin(ctx: troupe.Context) -> None:
+            ctx.send("box:a", "note", 3)
+            for n in (2, 1):
+                ctx.remind(f"r{n}", "note", n, at=datetime.datetime(2020, 1, n, tzinfo=datetime.UTC))
+
+        self.do(begin)
+        self.kit.advance_until(lambda: len(self.events) == 3)
+        self.assertEqual([n for _, n in self.events], [1, 2, 3])
+
+    def test_message_ids_do_not_recur_in_another_kit(self) -> None:
+        for kit in (self.kit, self.enterContext(self.level(self.worker()))):
+            kit.tell("box:a", "do", self.failing())
+            kit.ask("box:a", "do", self.failing())
+        self.assertEqual(len(set(self.events)), 4)
+
     def test_bad_calls_are_refused(self):
         for code, reason, actor, method, argument, key in (
             ("NOT_FOUND", "UNKNOWN_ACTOR", "none:a", "add", 1, ""),
@@ -653,6 +679,13 @@ class Scenarios:
 
 class LocalTest(Scenarios, unittest.TestCase):
     level = LocalKit
+
+    def test_a_handlers_ask_does_not_pass_a_reminder_that_is_due(self) -> None:
+        read = self.turn(lambda ctx: self.events.append(ctx.ask("box:b", "get")))
+        self.do(lambda ctx: ctx.remind("r", "do", read, after=15))
+        self.do(lambda ctx: ctx.remind("r", "add", 1, after=15), "box:b")
+        self.kit.advance(15)
+        self.assertEqual(self.events, [1])
 
     def test_the_clock_moves_from_one_timer_to_the_next(self):
         began, index = self.kit.now, self.turn(lambda ctx: self.events.append((ctx.time - began).total_seconds()))

@@ -547,3 +547,38 @@ scenario("an idempotency key does not keep the refusal of an argument", async ({
   await kit.deploy([d]);
   assert.equal(await ask("d:1", "add", 1, { idempotencyKey: "k" }), 1);
 });
+
+scenario("an invalid effect does not deny that the handler has run", async ({ ask }) => {
+  const undone = { name: "UnknownOutcomeError", code: "INVALID_ARGUMENT", message: /the handler may have run/ };
+  await assert.rejects(ask("d:1", "send", { to: "v:1", method: "add" }, { idempotencyKey: "k" }), undone);
+  assert.equal(await ask("d:1", "add", 1, { idempotencyKey: "k" }), 1);
+  await assert.rejects(ask("v:1", "tell", { to: "d:", method: "add" }), { message: /the message was delivered/ });
+});
+
+scenario("due reminders run earliest first, and before a later message", async ({ kit, ask, seen, until }) => {
+  const offer = durableActor({
+    name: "offer",
+    state: () => 0,
+    methods: {
+      begin(context) {
+        context.send(context.actor, "note", 3);
+        for (const n of [2, 1]) context.remind(`r${n}`, { atMs: Date.UTC(2020, 1, n) }, "note", n);
+      },
+      note: (_context, n: number) => seen.push(n),
+    },
+  });
+  await kit.deploy([offer]);
+  await ask("offer:1", "begin");
+  await until(() => seen.length === 3);
+  assert.deepEqual(seen, [1, 2, 3]);
+});
+
+test("message IDs do not recur in another kit", async (t) => {
+  const { d, seen } = fixture();
+  for (const kit of [await startInProcess([d]), await startInProcess([d])]) {
+    t.after(() => kit.close());
+    await kit.client.actor("d:1").tell("flaky");
+    await kit.client.actor("d:1").ask("flaky");
+  }
+  assert.equal(new Set(seen).size, 4);
+});

@@ -106,6 +106,8 @@ type message struct {
 	call   *actorv1.Call
 	isAsk  bool
 	answer chan result
+	// A handler may have started for it, in a turn that was not committed.
+	undone bool
 }
 
 type result struct {
@@ -170,7 +172,7 @@ func unknownType(name string) *failure {
 
 func digest(text string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(text))) }
 
-func (a *actor) messageID(suffix any) string {
+func (a *actor) messageID(suffix string) string {
 	if fitsMessageID.MatchString(a.name) {
 		return fmt.Sprint(a.name, "#", suffix)
 	}

@@ -3,6 +3,7 @@ package memnode
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -90,6 +91,8 @@ func (n *Node) acceptAsk(m *message) (*actor, *failure) {
 	}
 	if key := m.call.IdempotencyKey; key != "" {
 		m.id = a.messageID(digest(key))
+	} else if id := m.call.RequestId; id != nil { // The SDK's retries keep it.
+		m.id = a.messageID(fmt.Sprintf("%.16s-%d", digest(string(id.Client)), id.Sequence))
 	}
 	return a, nil
 }
@@ -166,7 +169,7 @@ func (n *Node) enqueue(a *actor, m *message) *failure {
 
 func (n *Node) deliver(a *actor, m *message) {
 	m.sequence = n.nextID()
-	m.id = cmp.Or(m.id, a.messageID(m.sequence)) // A replay keeps it.
+	m.id = cmp.Or(m.id, a.messageID(fmt.Sprintf("%016x-%d", n.token, m.sequence))) // A replay keeps it.
 	queue := a.queueFor(m)
 	*queue = append(*queue, m)
 	n.wake(a)

@@ -106,6 +106,8 @@ func (n *Node) applyEffects(t *turn, outcome *turnResult, reminders []*reminder)
 		clear(a.unreadable)
 	}
 	a.setReminders(reminders, outcome.Reminders)
+	// A reminder that is due already precedes what the turn sends to its own actor.
+	n.fireReminders(a)
 	messageFor := func(s *send) *message {
 		return &message{
 			method: s.Method, json: s.Json, sender: a.name, traceparent: t.message.traceparent,

@@ -76,6 +76,15 @@ func (f *failure) transient() bool {
 	return false
 }
 
+// afterUndoneTurn gives the failure of a durable ask whose handler has started.
+func (f *failure) afterUndoneTurn() *failure {
+	if f == nil || f.delivery != actorv1.CallError_NOT_DELIVERED {
+		return f
+	}
+	text := f.text + "; the handler may have run, but this attempt committed nothing"
+	return &failure{code: f.code, text: text, reason: f.reason, delivery: actorv1.CallError_MAYBE_DELIVERED}
+}
+
 func (f *failure) err() error {
 	if f == nil {
 		return nil

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -37,6 +38,8 @@ type Node struct {
 	sent   []Sent
 	// Numbers messages, invocations and instances.
 	lastID uint64
+	// Keeps message IDs from recurring, because a service that deduplicates by them may outlive the kit.
+	token uint64
 
 	running int
 	// It is closed when no turn runs any more, and nil from then on.
@@ -53,7 +56,7 @@ type Sent struct {
 // New makes a node whose clock shows this time.
 func New(now time.Time, logger *slog.Logger) *Node {
 	return &Node{
-		now: now, logger: logger,
+		now: now, logger: logger, token: rand.Uint64(),
 		types: map[string]*actorv1.HostRequest_Type{}, actors: map[string]*actor{}, nested: map[*message]struct{}{},
 	}
 }

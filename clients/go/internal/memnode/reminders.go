@@ -99,9 +99,9 @@ func (r *reminder) plan(now time.Time) error {
 
 // fireReminders merges a tick into the next one while the last is still in the inbox.
 func (n *Node) fireReminders(a *actor) {
-	a.reminders = slices.DeleteFunc(a.reminders, func(r *reminder) bool {
+	for _, r := range slices.SortedStableFunc(slices.Values(a.reminders), earliestFirst) {
 		if r.due.After(n.now) {
-			return false
+			break
 		}
 		r.unsent++
 		if r.next == nil || !slices.ContainsFunc(a.inbox, func(m *message) bool { return m.tickOf == r.Name }) {
@@ -110,10 +110,13 @@ func (n *Node) fireReminders(a *actor) {
 		}
 		if r.next != nil {
 			r.due = r.next(r.due)
+		} else {
+			a.reminders = slices.DeleteFunc(a.reminders, func(other *reminder) bool { return other == r })
 		}
-		return r.next == nil
-	})
+	}
 }
+
+func earliestFirst(a, b *reminder) int { return a.due.Compare(b.due) }
 
 // setReminders also removes the waiting ticks of those that the changes have replaced or cancelled.
 func (a *actor) setReminders(reminders []*reminder, changes []*actorv1.InvocationResult_Reminder) {

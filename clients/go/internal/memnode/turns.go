@@ -145,6 +145,7 @@ func (n *Node) complete(t *turn, reported *actorv1.InvocationResult) {
 		if !a.durable || f.reason == tooLarge {
 			f.delivery = actorv1.CallError_DELIVERED
 		}
+		m.undone = true
 		n.fail(t, f, &turnResult{InvalidResult: true})
 		return
 	}
@@ -271,6 +272,9 @@ func (n *Node) finishCall(t *turn, r result) {
 
 func (n *Node) answer(a *actor, m *message, r result) {
 	a.calls = slices.DeleteFunc(a.calls, func(other *message) bool { return other == m })
+	if m.undone {
+		r.failure = r.failure.afterUndoneTurn()
+	}
 	if delete(n.nested, m); m.isAsk {
 		m.answer <- r
 	}

@@ -127,8 +127,9 @@ func (n *Node) detach(w *worker) {
 		if a.worker != w {
 			continue
 		}
-		// A durable turn has had no effect, and runs again.
+		// A durable turn has committed nothing, and runs again.
 		if t := a.turn; t != nil {
+			t.message.undone = true
 			if n.endTurn(t); !a.durable {
 				lost := refusal(connectionLost, "the worker that hosts %s has disconnected", a.name)
 				lost.delivery = actorv1.CallError_MAYBE_DELIVERED

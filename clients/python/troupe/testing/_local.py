@@ -4,10 +4,12 @@ import asyncio
 import datetime
 import itertools
 import math
+import secrets
 from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 from .._asks import Asker
+from .._doubt import with_unknown_outcome
 from .._encoding import Duration, to_millis, to_time
 from .._host import Host
 from .._proto import actor_pb2
@@ -29,6 +31,7 @@ _MAX_KEY_BYTES = 256
 _DEFAULT_IDLE_MS = 120_000
 _DEFAULT_TURN_MS = 30_000
 _RECEIPT_RETENTION = 24 * 3600_000
+_DELIVERED_REASONS = ("APPLICATION", "TOO_LARGE")
 
 
 class LocalKit(Kit):
@@ -52,6 +55,8 @@ class _LocalRuntime:
         self._now = now
         self._asker = Asker(self.ask, lambda given: to_millis(timeout if given is None else given, "timeout") / 1000)
         self._numbers = itertools.count(1)
+        # Message IDs must not recur, because a service that deduplicates by them may outlive the kit.
+        self._token = secrets.token_hex(8)
         # All types that were ever hosted, and those that are now.
         self._durable: dict[str, bool] = {}
         self._declared: dict[str, pb.HostRequest.Type] = {}
@@ -108,6 +113,9 @@ class _LocalRuntime:
         if not turn.done():
             raise UnknownOutcomeError(f"the call may have taken effect: {call.actor} is late", reason="TIMEOUT")
         if error := turn.result().error:
+            if turn.result().invalid_result and actor.durable and error.reason not in _DELIVERED_REASONS:
+                text = f"{error}; the handler may have run, but this attempt committed nothing"
+                raise with_unknown_outcome(error_for(error.code, text, error.reason))
             raise error_for(error.code, str(error), error.reason)
         return turn.result().reply
 
@@ -224,10 +232,20 @@ class _LocalRuntime:
         public = ", ".join(repr(each.name) for each in methods if not each.internal)
         raise refusal("UNKNOWN_MESSAGE", f"{actor.name} has no message {turn.method!r:.130}: it accepts {public}")
 
+    def _message_id(self, actor: StoredActor, idempotency_key: str = "") -> str:
+        suffix = _rules.digest(idempotency_key) if idempotency_key else f"{self._token}-{next(self._numbers)}"
+        return _rules.message_id(actor.name, suffix)
+
+    async def _handle_waiting_ticks(self, actor: StoredActor) -> None:
+        """An ask passes a reminder that was due before it only while the inbox waits after a failure."""
+        for tick in [each for each in actor.inbox if each.tick_of]:
+            while tick in actor.inbox and actor.inbox[0].retry_at <= self._now:
+                await self._handle_queued(actor)
+
     async def _answer(self, actor: StoredActor, call: actor_pb2.Call) -> Result:
         turn = pb.Invocation.Turn(method=call.message, json=call.json, callers=call.callers, read_only=call.read_only)
-        number = _rules.digest(call.idempotency_key) if call.idempotency_key else next(self._numbers)
-        turn.message_id, turn.attempt = _rules.message_id(actor.name, number), 1
+        turn.message_id, turn.attempt = self._message_id(actor, call.idempotency_key), 1
+        await self._handle_waiting_ticks(actor)
         async with actor.busy:
             try:
                 if result := self._receipt(actor, call, "ask"):
@@ -243,7 +261,7 @@ class _LocalRuntime:
                 return Result(error=error_for(Code.FAILED_PRECONDITION, text, "APPLICATION"))
             result = await self._run(actor, turn, reply_is_stored=actor.durable and not reads)
             failure = result.error
-            final = not failure or (failure.reason in ("APPLICATION", "TOO_LARGE") and not _rules.is_transient(failure))
+            final = not failure or (failure.reason in _DELIVERED_REASONS and not _rules.is_transient(failure))
             if final and not reads and not result.undecodable:
                 self._store_receipt(actor, call, "ask", result)
             return result
@@ -258,7 +276,7 @@ class _LocalRuntime:
 
     def _enqueue(self, actor: StoredActor, message: Message) -> None:
         turn, request = message.turn, message.request
-        turn.message_id = turn.message_id or _rules.message_id(actor.name, next(self._numbers))
+        turn.message_id = turn.message_id or self._message_id(actor)
         actor.inbox.append(message)
         self._queued[actor.name] = actor
         if request:
@@ -290,7 +308,7 @@ class _LocalRuntime:
 
     async def _handle_queued(self, actor: StoredActor) -> None:
         async with actor.busy:
-            if not actor.inbox:
+            if not actor.inbox or actor.inbox[0].retry_at > self._now:
                 return
             # It is out of the inbox meanwhile, where its own turn could cancel it as a tick.
             message, stays = actor.inbox.popleft(), True
@@ -378,6 +396,8 @@ class _LocalRuntime:
 
     def _deliver(self, sender: StoredActor, effects: pb.InvocationResult.Turn) -> None:
         self._sent += sent_by(sender.name, effects)
+        # A reminder that is due already precedes what the turn sends to its own actor.
+        self._fire_reminders(sender)
         for send in effects.sends:
             turn = pb.Invocation.Turn(method=send.method, json=send.json, sender=sender.name)
             self._enqueue(self._actor(send.actor), Message(turn, send if send.reply_method else None))
@@ -387,7 +407,6 @@ class _LocalRuntime:
                 self._accept_tell(self._reachable(tell.actor), turn)
             except TroupeError as error:
                 log.warning("a tell from %r is dropped: %s", sender.name, error)
-        self._fire_reminders(sender)
 
     def _passivate(self, actor: StoredActor) -> None:
         self._hosted[type_of(actor.name)].passivate(actor.instance)

@@ -63,7 +63,7 @@ def digest(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()[:32]
 
 
-def message_id(actor: str, suffix: int | str) -> str:
+def message_id(actor: str, suffix: str) -> str:
     return f"{actor if _FITS_MESSAGE_ID.fullmatch(actor) else digest(actor)}#{suffix}"
 
 

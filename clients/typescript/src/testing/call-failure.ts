@@ -38,6 +38,14 @@ export class CallFailure extends RpcError {
     super(code, `${text}; the message ${DELIVERIES[delivery]}`, new Map([[CallErrorSchema.typeName, detail]]));
   }
 
+  /** The same failure for an ask whose handler has started. Only a durable turn can be undone. */
+  afterHandler(durable: boolean): CallFailure {
+    if (this.delivery !== "NOT_DELIVERED") return this;
+    if (!durable) return new CallFailure(this.why, this.text, "DELIVERED", this.code);
+    const text = `${this.text}; the handler may have run, but this attempt committed nothing`;
+    return new CallFailure(this.why, text, "MAYBE_DELIVERED", this.code);
+  }
+
   /** Another attempt is pointless. */
   get final(): boolean {
     if (this.why === "APPLICATION") return !TRANSIENT.includes(this.code);

@@ -11,6 +11,8 @@ import type { SendLog } from "./unhandled.js";
 /** What an actor needs of its node. */
 export interface Surroundings {
   readonly nowMs: number;
+  /** Keeps message IDs from recurring, because a service that deduplicates by them may outlive the kit. */
+  readonly token: string;
   readonly declarations: Declarations;
   readonly sendLog: SendLog;
   /** A worker that drains still takes what a `nested` ask needs. */
@@ -25,6 +27,8 @@ export interface Ask extends Message {
   callers: string[];
   readOnly: boolean;
   traceparent?: string;
+  /** A handler may have started for it. */
+  started?: boolean;
   answer(result: Answer): void;
 }
 
@@ -101,6 +105,8 @@ export class MemoryActor {
 
   /** Does all that is due. */
   wake(): void {
+    // At once, or a message from an actor that has woken earlier could pass a reminder.
+    this.fireReminders();
     if (this.busy) return;
     this.busy = true;
     void this.work();
@@ -111,7 +117,6 @@ export class MemoryActor {
     for (;;) {
       // Actors that send to each other without end must not starve the timers.
       await setImmediate();
-      this.fireReminders();
       this.expireRequests();
       const nested = [...this.asks.keys()].some(({ callers }) => callers.length > 0);
       const worker = this.node.workerOf(this.type.name, nested);
@@ -144,7 +149,7 @@ export class MemoryActor {
   }
 
   private async runQueued(worker: MemoryWorker, message: Queued): Promise<void> {
-    const messageId = messageIdOf(this.name, message.id);
+    const messageId = messageIdOf(this.name, `${this.node.token}-${message.id}`);
     const attempt = await this.attempt(worker, { ...message, messageId }, this.inbox.status.failures + 1);
     if (!attempt) return;
     const { answer, hints = {}, turn } = attempt;
@@ -182,6 +187,7 @@ export class MemoryActor {
       const invocation = { actor: name, instance: instance.number, stateJson, schemaVersion, version, timeMs, turns };
       const result = await worker.invoke(invocation, limitMs);
       const turn = typeof result === "string" ? undefined : result.turns[0];
+      message.started ||= result === "disconnected" || turn !== undefined;
       if (!turn) this.passivate();
       if (result === "timeout") throw handlerError("DEADLINE_EXCEEDED", `the handler took longer than ${limitMs} ms`);
       if (result === "held") throw handlerError("DEADLINE_EXCEEDED", "an earlier run of this message is still going");
@@ -232,6 +238,8 @@ export class MemoryActor {
       this.schemaVersion = turn.deletesState ? 0 : this.type.schemaVersion || 1;
     }
     this.version++;
+    // A reminder that is due already precedes what the turn sends to its own actor.
+    this.fireReminders();
   }
 
   private erase(): void {
@@ -244,8 +252,8 @@ export class MemoryActor {
 
   private fireReminders(): void {
     const { nowMs } = this.node;
-    for (const [name, reminder] of this.reminders) {
-      if (reminder.dueMs > nowMs) continue;
+    const due = [...this.reminders].filter(([, { dueMs }]) => dueMs <= nowMs);
+    for (const [name, reminder] of due.sort(([, a], [, b]) => a.dueMs - b.dueMs)) {
       for (; reminder.dueMs <= nowMs; reminder.missedTicks++)
         reminder.dueMs = reminder.next?.(reminder.dueMs) ?? Infinity;
       if (!reminder.next) this.reminders.delete(name);

@@ -1,4 +1,5 @@
 // The first level: a node's part in hosting actors, without storage or network, behind the interface of a transport.
+import { randomBytes } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 
 import { type DescMessage, type DescMethod, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
@@ -38,14 +39,21 @@ function unsupported({ parent, name }: DescMethod, variant = ""): RpcError {
 
 const jsonOf = ({ payload }: Call) => (payload.case === "json" ? payload.value : "");
 
+/** The end of an ask's message ID, which the SDK's retries keep. */
+function askIdOf({ idempotencyKey, requestId }: Call): string {
+  if (idempotencyKey !== "") return digest(idempotencyKey);
+  const client = Buffer.from(requestId?.client ?? randomBytes(8)).toString("hex");
+  return `${digest(client).slice(0, 16)}-${requestId?.sequence ?? 1}`;
+}
+
 export class MemoryNode implements Backend, Transport, Surroundings {
   readonly transport = this;
+  readonly token = randomBytes(8).toString("hex");
   readonly sent: SentMessage[] = [];
   readonly sendLog = new SendLog();
   readonly declarations = new Map<string, HostRequest_Type>();
   private readonly actors = new Map<string, MemoryActor>();
   private readonly workers = new Map<string, MemoryWorker>();
-  private asks = 0;
 
   private readonly routes = new Map([
     route(ActorService.method.ask, async (call, options) => {
@@ -233,14 +241,13 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     if (actor.asks.size >= LIMITS.queueMessages) {
       throw new CallFailure("MAILBOX_FULL", `too many calls wait for ${actor.name}: retry later`);
     }
-    const id = idempotencyKey === "" ? `ask-${++this.asks}` : digest(idempotencyKey);
     const cleanups: (() => void)[] = [];
     const result = await new Promise<Answer | RpcError>((resolve) => {
       const answer = (result: Answer | RpcError) => {
         actor.asks.delete(ask);
-        resolve(result);
+        resolve(ask.started && result instanceof CallFailure ? result.afterHandler(actor.type.durable) : result);
       };
-      const messageId = messageIdOf(actor.name, id);
+      const messageId = messageIdOf(actor.name, askIdOf(call));
       const ask: Ask = {
         method,
         json: jsonOf(call),

@@ -48,7 +48,7 @@ const isMethodName = (name: string) => name !== "" && bytesOf(name) <= LIMITS.me
 
 export const digest = (text: string) => createHash("sha256").update(text).digest("hex").slice(0, 32);
 
-export function messageIdOf(actor: string, suffix: number | string): string {
+export function messageIdOf(actor: string, suffix: string): string {
   return `${FITS_MESSAGE_ID.test(actor) ? actor : digest(actor)}#${suffix}`;
 }
 

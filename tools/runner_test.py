@@ -299,6 +299,7 @@ class GateStepsTest(RunnerCase):
                      f"=ROOM_BUNDLE={tempfile.tempdir}/.*/troupe.js .*:room_test"):
             self.assert_called(part)
         self.assert_called("=RELEASED_SDK=dart/")
+        self.assert_called(f"=SDK_DIRECTORY=dart/{sdks.RELEASES[-1]}/installed .*--test_filter=UndoneTurn")
 
     def test_the_older_releases_are_a_long_check(self):
         self.replies["install_released_sdk.sh"] = lambda command: (0, "/".join(command[-2:]))

@@ -23,6 +23,7 @@ CHECKED_IN_CI = {
 SHARED_INPUTS = ["proto/*.proto", "third_party/*.proto", "clients/conformance/*.json", "tools/install_sdk.sh"]
 CONNECTION_SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test",
                              flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
+DELIVERY_SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test", flags=("--test_filter=UndoneTurn*",))
 
 
 @contextlib.contextmanager
@@ -91,6 +92,9 @@ def test_release(job: Job, language: str, release: str, required: bool = False) 
     command = ("tools/install_released_sdk.sh", f"{job.cache}/sdks", language, release)
     if path := job.install(f"{language}-{release}-sdk", *command, required=required):
         process_tests("released_sdk")(job, f"{language}-{release}", RELEASED_SDK=path)
+        if release == RELEASES[-1]:
+            # A released SDK cannot be corrected, so the node must choose errors that it does not misread.
+            DELIVERY_SCENARIOS(job, f"{language}-{release}-delivery", SDK_DIRECTORY=f"{path}/installed")
         if (language, release) == ("python", RELEASES[-1]):
             process_tests("released_growth")(job, "growth", RELEASED_SDK=path)
 

@@ -1,7 +1,10 @@
-"""Ticks that have been accepted, while their reminder is set again."""
+"""When a reminder's tick runs: after the reminder is set again, and among other messages."""
+
+import time
 
 import node
 from job_scenarios import HOUR_MS, ONE_ATTEMPT, JobScenario
+from request_scenarios import next_step
 from sdk_profile import slow
 
 
@@ -29,3 +32,21 @@ class AcceptedTickTest(JobScenario):
         self.ask("a", "remind", arg=schedule)
         self.unblock()
         self.assert_ends_with("a", 1)
+
+
+class DeadlineTest(JobScenario):
+    def test_without_a_worker_a_reminder_runs_between_earlier_and_later_tells(self) -> None:
+        # A busy machine needs longer to stop the worker and to send the first tell.
+        for ms in (1500, 6000, 24_000):
+            self.name += "x"
+            worker = self.host(self.peer)
+            began = time.monotonic()
+            self.ask("a", "remind", arg={"ms": ms, "method": "run", "arg": {"tag": "deadline"}})
+            worker.close()
+            self.tell("a", "run", {"tag": "early"})
+            if time.monotonic() - began < ms / 2000:
+                break
+        time.sleep(ms / 1000)
+        self.tell("a", "run", {"tag": "late"})
+        worker = self.host(self.peer)
+        self.assertEqual([next_step(worker, "started")["tag"] for _ in range(3)], ["early", "deadline", "late"])

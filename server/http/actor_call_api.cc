@@ -33,7 +33,8 @@ std::string CalledActor(const HttpRequest& request) { return Unescaped(SplitCall
 
 // A handler's own code is not mapped: clients and proxies would take its 401 or 503 for the node's.
 int HttpCodeOfCall(const CallError& error) {
-  const bool turn_failed = error.reason() == CallError::APPLICATION || error.reason() == CallError::TOO_LARGE;
+  const bool turn_failed = error.reason() == CallError::APPLICATION || error.reason() == CallError::TOO_LARGE ||
+                           error.reason() == CallError::MALFORMED;
   if (turn_failed && error.delivery() == CallError::DELIVERED) return 422;
   if (error.delivery() != CallError::NOT_DELIVERED) return error.reason() == CallError::TIMEOUT ? 504 : 502;
   switch (error.reason()) {

@@ -334,7 +334,7 @@ TEST_F(JobTurnsTest, ACapacityIsThatOfALiveWorkerOrElseOfTheLastToConnect) {
 
 TEST_F(JobTurnsTest, BadInputChangesNothing) {
   for (const int64_t timeout_ms : {int64_t{0}, int64_t{-1}, 366 * 24 * kHourMs}) {
-    EXPECT_EQ(Act("probe:a", "append: 'a' " + Request("probe:b", 1, timeout_ms)), "MALFORMED MAYBE_DELIVERED");
+    EXPECT_EQ(Act("probe:a", "append: 'a' " + Request("probe:b", 1, timeout_ms)), "MALFORMED DELIVERED");
   }
   EXPECT_EQ(Act("probe:a", Repeated(Request("probe:b", 1, 1), kMaxTurnRows / 2 + 1)), "TOO_LARGE DELIVERED");
   EXPECT_EQ(Act("visitor:a", "deletes: true"), "MALFORMED DELIVERED");
@@ -350,7 +350,7 @@ TEST_F(JobTurnsTest, BadInputChangesNothing) {
   for (const char* effect : {"sends { timeout_ms: 1", "tells { timeout_ms: 1",
                              "sends { reply_method: 'note' timeout_ms: 18446744073709551615"}) {
     EXPECT_EQ(Call("clerk:a", "script", absl::StrCat(effect, " actor: 'clerk:a' method: 'add' json: '1' }")),
-              "MALFORMED MAYBE_DELIVERED");
+              "MALFORMED DELIVERED");
   }
   EXPECT_EQ(Call("clerk:a", "add", "0"), "1");
 }

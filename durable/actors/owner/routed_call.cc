@@ -24,6 +24,15 @@ constexpr Duration kLongestOwnerRetryPause = absl::Milliseconds(250);
 constexpr Duration kRetriesWhileStopping = absl::Seconds(1);
 constexpr Duration kWaitWhileCutOff = absl::Milliseconds(500);
 
+// For a call of which no attempt can commit any more. If its turn was invalid, or has crashed every host, then the
+// handler has failed, and callers get that as a known outcome, like the handler's own error.
+absl::Status FinalErrorAfterUndoneTurn(const absl::Status& error) {
+  const CallError::Reason reason = ErrorOfCall(error).reason();
+  const bool handler_failed = reason == CallError::MALFORMED || reason == CallError::APPLICATION;
+  return handler_failed && IsAfterUndoneTurn(error) ? WithDelivery(error, CallError::DELIVERED)
+                                                    : AfterUndoneTurn(error);
+}
+
 }  // namespace
 
 VirtualRouter::RoutedCall::RoutedCall(VirtualRouter& router, pb::OwnerCall&& call, Duration timeout,
@@ -179,7 +188,7 @@ void VirtualRouter::RoutedCall::Fail(int attempt, const absl::Status& error) {
   if (!attempts_.compare_exchange_strong(attempt, kNoMoreAttempts)) return;
   // In this order, because an attempt that ends meanwhile sets maybe_delivered_ before it counts as answered.
   const bool may_commit = unanswered_ > 0 || maybe_delivered_;
-  if (!may_commit) return Finish(turn_was_undone_ ? AfterUndoneTurn(error) : error);
+  if (!may_commit) return Finish(turn_was_undone_ ? FinalErrorAfterUndoneTurn(error) : error);
   if (ErrorOfCall(error).delivery() == CallError::DELIVERED) return Finish(error);
   // The node's own calls keep their reason, by which their senders tell a full inbox from other errors.
   Finish(IsUserMessage(call_) ? MaybeDelivered(error) : WithDelivery(error, CallError::MAYBE_DELIVERED));

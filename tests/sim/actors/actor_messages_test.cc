@@ -232,14 +232,13 @@ TEST_F(ActorMessagesTest, ACppActorSendsRequestsAndAsksInJson) {
   EXPECT_EQ(Ask(RelayCall("probe:c", "actor: 'clerk:b' method: 'add' json: '1'")), "APPLICATION DELIVERED");
   EXPECT_TRUE(LastErrorSays("a turn that may run again")) << last_error_;
   EXPECT_EQ(Ask(RelayCall("probe:c", "actor: 'clerk:b' method: 'add' json: '1' idempotency_key: 'k'")), "6");
-  EXPECT_EQ(Act("probe:a", "sends { actor: 'clerk:b' method: 'add' json: '{' }"), "MALFORMED MAYBE_DELIVERED");
+  EXPECT_EQ(Act("probe:a", "sends { actor: 'clerk:b' method: 'add' json: '{' }"), "MALFORMED DELIVERED");
 }
 
 TEST_F(ActorMessagesTest, ProtobufForAWorkersActorFailsWithTheRemedyAlsoWhileNoWorkerRuns) {
   for (int round = 0; round < 2; ++round) {
     for (const char* how : {"", "tag: 1", "tell: true"}) {
-      EXPECT_EQ(Act("probe:a", StrCat("append: 'x' sends { actor: 'clerk:b' ", how, " }")),
-                "MALFORMED MAYBE_DELIVERED");
+      EXPECT_EQ(Act("probe:a", StrCat("append: 'x' sends { actor: 'clerk:b' ", how, " }")), "MALFORMED DELIVERED");
       EXPECT_TRUE(LastErrorSays("troupe::JsonMessage")) << last_error_;
     }
     EXPECT_EQ(Ask(RelayCall("probe:a", "actor: 'clerk:b'")), "APPLICATION DELIVERED");

@@ -260,7 +260,7 @@ TEST_F(TurnTest, AnInvalidEffectCommitsNothing) {
   EXPECT_EQ(ActWithEffects("sends { actor: 'probe:b' stranger: true }"), "UNKNOWN_MESSAGE MAYBE_DELIVERED");
   for (const char* ending : {"sends { actor: 'visitor:b' }", "sends { actor: 'probe:' }", "reminders { after_ms: 1 }",
                              "reminders { name: 'x' every_ms: 99 }", "reminders { name: 'x' cron: '61 * * * *' }"}) {
-    EXPECT_EQ(ActWithEffects(ending), "MALFORMED MAYBE_DELIVERED") << ending;
+    EXPECT_EQ(ActWithEffects(ending), "MALFORMED DELIVERED") << ending;
   }
   ExpectNoEffects();
 }

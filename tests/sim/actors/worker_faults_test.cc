@@ -328,7 +328,7 @@ TEST_F(WorkerFaultsTest, AnAskThatCrashesTheWorkerStopsAfterFiveStarts) {
   const auto behind = Begin(MethodCall("job:a", "add", "1"));
   const auto beside = Begin(MethodCall("job:b", "sleep", "3000"));
   EXPECT_EQ(Supervise(Job(), [&] { return poison->has_value(); }), kMaxTurnAttempts);
-  EXPECT_EQ(Await(poison), "APPLICATION MAYBE_DELIVERED");
+  EXPECT_EQ(Await(poison), "APPLICATION DELIVERED");
   EXPECT_TRUE(absl::IsAborted(last_error_) && LastErrorSays("started 5 times")) << last_error_;
   EXPECT_EQ(Await(behind) + Await(beside), "11");
 }
@@ -416,7 +416,7 @@ TEST_F(WorkerFaultsTest, AQueuedMessageWaitsForAWorkerWithItsMethodButNotForEver
 
 TEST_F(WorkerFaultsTest, BadJsonAndAReminderForAnUnknownMethodAreRefusedAtOnce) {
   FakeWorker& worker = Connect("n2", Job());
-  EXPECT_EQ(Call("job:a", "script", "reminders { name: 'r' method: 'ad' at_ms: 1 }"), "MALFORMED MAYBE_DELIVERED");
+  EXPECT_EQ(Call("job:a", "script", "reminders { name: 'r' method: 'ad' at_ms: 1 }"), "MALFORMED DELIVERED");
   EXPECT_TRUE(LastErrorSays(R"(job has no method "ad")")) << last_error_;
   for (int round = 0; round < 2; ++round) {
     for (const std::string& json : {std::string("{'n': 1"), std::string("1 2"), std::string("1\0", 2)}) {

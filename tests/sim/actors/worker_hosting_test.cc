@@ -43,7 +43,7 @@ TEST_F(WorkerHostingTest, ARejectedTurnChangesNothingForTheTurnsBatchedAfterIt) 
       {MethodCall("tally:a", "hidden", "1"), "UNKNOWN_MESSAGE NOT_DELIVERED"},
       {MethodCall("tally:a", "script", "state_json: '60' code: 9 error: 'no'"), "APPLICATION DELIVERED"},
       {MethodCall("tally:a", "script", "state_json: '70' reminders { name: 'r' method: 'add' every_ms: 1 }"),
-       "MALFORMED MAYBE_DELIVERED"},
+       "MALFORMED DELIVERED"},
       {MethodCall("tally:a", "script", StrCat("state_json: '", std::string(kMaxStateBytes, '0'), "8'")),
        "TOO_LARGE DELIVERED"},
       {MethodCall("tally:a", "script", Repeated("reminders { name: 'r' }", kMaxTurnRows + 1)), "TOO_LARGE DELIVERED"},

@@ -14,6 +14,9 @@ constexpr uint64_t kReservePerMinHistory = 16;
 
 // While work keeps waiting, users may have deleted or overwritten rows.
 constexpr int kMeasurementsBetweenCompactions = 10;
+// Writes may be rejected meanwhile, so this waits only for the deletion of a dropped state's tables, not for
+// compaction.
+constexpr int kMeasurementsBetweenHistoryDrops = 3;
 
 uint64_t MinusOrZero(uint64_t a, uint64_t b) { return a - std::min(a, b); }
 
@@ -233,7 +236,8 @@ bool SpaceAccount::ShouldDropForHistory(StateId outdated) {
   }
   if (!FillsDisk(history)) return false;
   outdated_.erase(outdated);
-  next_history_drop_ = reclaiming_until_ = now_ + kMeasurementsToReclaim;
+  next_history_drop_ = now_ + kMeasurementsBetweenHistoryDrops;
+  reclaiming_until_ = now_ + kMeasurementsToReclaim;
   return true;
 }
 

@@ -158,7 +158,7 @@ TEST_F(Version11QueueTest, FullQueuesPushBackAndThenDrainInOrder) {
     cluster_.RunFor(Milliseconds(500));
   }
   const std::string state = Stored("probe:a");
-  EXPECT_EQ(send_more(), "MAILBOX_FULL NOT_DELIVERED");
+  EXPECT_EQ(send_more(), "OVERLOADED MAYBE_DELIVERED");
   EXPECT_TRUE(LastErrorSays("the outbox of probe:a is full")) << last_error_;
   EXPECT_EQ(Read("probe:a"), state);
   EXPECT_EQ(Tell(ActCall("probe:b", "append: 'rejected'")), "MAILBOX_FULL NOT_DELIVERED");

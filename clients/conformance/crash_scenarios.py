@@ -54,7 +54,7 @@ class CrashTest(HostingScenario):
                             timeout_ms=PATIENCE * 1000)
         node.wait_until("the ask ends", lambda: ask.replies.qsize() or len(workers.runs) > 6, PATIENCE)
         self.assertLessEqual(len(workers.runs), 6)
-        self.assertIn("worker", self.assert_fails_in_doubt(ask, "ABORTED")["message"])
+        self.assertIn("worker", self.assert_fails(ask, "ABORTED")["message"])
         self.assertEqual(self.ask("a", "add", arg=1), 1)
         self.assertEqual(len(started(workers.events())), 5)
 

@@ -90,6 +90,15 @@ class UndoneTurnTest(DeliveryScenario):
         self.assert_undone(ask, "NOT_FOUND", "the handler may have run")
         self.assertEqual(self.ask("a", "add", arg=1, idempotency_key="k"), 1)
 
+    def test_a_malformed_effect_has_a_known_outcome_and_leaves_its_key_unused(self) -> None:
+        self.host(self.cluster.driver(1, HOST))
+        ask = self.sdk.send("ask", actor=self.actor("a"), method="forward", arg={"to": "b", "n": 1},
+                            idempotency_key="k")
+        error = self.assert_fails(ask, "INVALID_ARGUMENT", reason="MALFORMED")
+        self.assertIn("the handler may have run", error["message"])
+        self.assertNotIn("not delivered", error["message"])
+        self.assertEqual(self.ask("a", "add", arg=1, idempotency_key="k"), 1)
+
     def test_an_ask_whose_actor_is_deleted_during_the_turn(self) -> None:
         driver = self.cluster.driver(1, HOST)
         worker = self.host(driver)
@@ -105,3 +114,12 @@ class RefusedRetryTest(DeliveryScenario):
         """A node cannot tell a retry under a key from a first attempt. The SDKs of release 0.6 quote its refusal."""
         ask, _ = self.crash_in_handler(idempotency_key="k")
         self.assert_in_doubt(ask)
+
+
+class LastingCauseTest(DeliveryScenario):
+    def test_a_send_to_an_unknown_type_has_an_unknown_outcome_and_keeps_its_code(self) -> None:
+        """Python's SDK of release 0.6 reports only the code."""
+        self.host(self.cluster.driver(1, HOST))
+        ask = self.sdk.send("ask", actor=self.actor("a"), method="forward", arg={"to": self.name + "none:b", "n": 1})
+        error = ask.error()
+        self.assertEqual((error["code"], error["unknown"]), ("NOT_FOUND", True), error)

@@ -76,11 +76,10 @@ class RequestTest(ContextScenario):
 
     def test_a_bad_request_fails_the_turn_that_makes_it(self) -> None:
         self.host(self.peer)
-        volatile = self.host_volatile()
-        for order, check, code in (({"to": volatile + ":b"}, self.assert_fails_in_doubt, "INVALID_ARGUMENT"),
-                                   ({"context": "c" * 4095}, self.assert_fails, "OUT_OF_RANGE")):
+        for order, code in (({"to": self.host_volatile() + ":b"}, "INVALID_ARGUMENT"),
+                            ({"context": "c" * 4095}, "OUT_OF_RANGE")):
             arg = {"to": self.actor("b"), "method": "add", "arg": 1, "context": None, **order}
-            check(self.sdk.send("ask", actor=self.actor("a"), method="request", arg=arg), code)
+            self.assert_fails(self.sdk.send("ask", actor=self.actor("a"), method="request", arg=arg), code)
         self.request(self.actor("b"), "add", arg=1, context="c" * 4094)
         self.await_count("a", 1)
         self.assertEqual(self.ask("b", "get"), 1)
@@ -138,8 +137,8 @@ class TellTest(ContextScenario):
     def test_only_a_malformed_name_fails_the_turn(self) -> None:
         self.host(self.peer)
         self.ask("a", "notify", arg={"to": self.name + "none:b", "n": 1})
-        ask = self.sdk.send("ask", actor=self.actor("a"), method="notify", arg={"to": "b", "n": 1})
-        self.assert_fails_in_doubt(ask, "INVALID_ARGUMENT")
+        self.assert_fails(self.sdk.send("ask", actor=self.actor("a"), method="notify", arg={"to": "b", "n": 1}),
+                          "INVALID_ARGUMENT")
 
 
 @needs("hosting")

@@ -164,12 +164,6 @@ class Scenario(unittest.TestCase):
             self.assertEqual(error["reason"], reason, error)
         return error
 
-    def assert_fails_in_doubt(self, command: Command, code: str) -> Fields:
-        """For a lasting error after a handler has run, which keeps its code although the outcome is unknown."""
-        error = command.error()
-        self.assertEqual((error["code"], error["unknown"]), (code, True), error)
-        return error
-
     def assert_node_too_old(self, command: Command) -> None:
         self.assertIn("troupe upgrade finalize", self.assert_fails(command, "FAILED_PRECONDITION")["message"])
 

@@ -13,12 +13,26 @@ import (
 
 func TestAnUndoneTurnHasAnUnknownOutcomeAndLeavesItsKeyUnused(t *testing.T) {
 	atBothLevels(t, func(f fixture) {
-		f.hostBoth(scripts{"invalid": effect(func(turn *turn) { turn.Send("cache:b", "add", 1) })})
+		f.hostBoth(scripts{"invalid": effect(func(turn *turn) { turn.Send("none:b", "add", 1) })})
 		key := troupe.WithIdempotencyKey("k")
 		_, err := f.ask("account:a", "run", "invalid", key)
 		if !errors.Is(err, troupe.ErrUnknownOutcome) || !strings.Contains(err.Error(), "the handler may have run") {
 			f.Fatal(err)
 		}
+		f.expect(1, "account:a", "add", 1, key)
+	})
+}
+
+func TestAMalformedEffectHasAKnownOutcomeAndLeavesItsKeyUnused(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		f.hostBoth(scripts{"invalid": effect(func(turn *turn) { turn.Send("cache:b", "add", 1) })})
+		key := troupe.WithIdempotencyKey("k")
+		_, err := f.ask("account:a", "run", "invalid", key)
+		const text = "the handler may have run, but this attempt committed nothing; the message was delivered"
+		if !errors.Is(err, troupe.ErrInvalidArgument) || !strings.Contains(err.Error(), text) {
+			f.Fatal(err)
+		}
+		f.equal(errors.Is(err, troupe.ErrUnknownOutcome), false)
 		f.expect(1, "account:a", "add", 1, key)
 	})
 }

@@ -140,13 +140,14 @@ class Scenarios:
         self.assertLess(self.do(lambda ctx: ctx.version), self.do(lambda ctx: ctx.delete_state() or ctx.version))
         self.assertEqual(self.kit.state("box:a"), {"n": 0})
 
-    def test_an_undone_turn_has_an_unknown_outcome_and_leaves_its_key_unused(self) -> None:
+    def test_an_undone_turn_leaves_its_key_unused_and_is_in_doubt_unless_malformed(self) -> None:
         targets = ["cell:b", "none:b", "box:b"]
         send = self.turn(lambda ctx: ctx.send(targets.pop(0), "add", 1))
-        for cause in (troupe.InvalidArgumentError, troupe.NotFoundError):
+        for cause, unknown in ((troupe.InvalidArgumentError, False), (troupe.NotFoundError, True)):
             with self.assertRaisesRegex(cause, "the handler may have run") as caught:
                 self.kit.ask("box:a", "do", send, idempotency_key="k")
-            self.assertIsInstance(pickle.loads(pickle.dumps(caught.exception)), troupe.UnknownOutcomeError)
+            error = pickle.loads(pickle.dumps(caught.exception))
+            self.assertEqual(isinstance(error, troupe.UnknownOutcomeError), unknown, error)
         self.kit.ask("box:a", "do", send, idempotency_key="k")
         self.assertEqual(self.kit.state("box:b"), {"n": 1})
 

@@ -1,4 +1,4 @@
-"""Errors with a lasting cause and an unknown outcome, such as an invalid effect of a handler that has run.
+"""Errors with a lasting cause and an unknown outcome, such as a handler's send to an unknown actor type.
 
 Each keeps the class of its status code, by which programs catch it, unless that class promises that nothing was done.
 """

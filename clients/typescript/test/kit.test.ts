@@ -549,8 +549,10 @@ scenario("an idempotency key does not keep the refusal of an argument", async ({
 });
 
 scenario("an invalid effect does not deny that the handler has run", async ({ ask }) => {
-  const undone = { name: "UnknownOutcomeError", code: "INVALID_ARGUMENT", message: /the handler may have run/ };
-  await assert.rejects(ask("d:1", "send", { to: "v:1", method: "add" }, { idempotencyKey: "k" }), undone);
+  const undone = { name: "UnknownOutcomeError", code: "NOT_FOUND", message: /the handler may have run/ };
+  await assert.rejects(ask("d:1", "send", { to: "none:1", method: "add" }, { idempotencyKey: "k" }), undone);
+  const failed = { name: "TroupeError", code: "INVALID_ARGUMENT", message: /the handler may have run.*was delivered/ };
+  await assert.rejects(ask("d:1", "send", { to: "v:1", method: "add" }, { idempotencyKey: "k" }), failed);
   assert.equal(await ask("d:1", "add", 1, { idempotencyKey: "k" }), 1);
   await assert.rejects(ask("v:1", "tell", { to: "d:", method: "add" }), { message: /the message was delivered/ });
 });

@@ -76,13 +76,18 @@ func (f *failure) transient() bool {
 	return false
 }
 
-// afterUndoneTurn gives the failure of a durable ask whose handler has started.
-func (f *failure) afterUndoneTurn() *failure {
+// afterUndoneTurn gives the failure of a durable ask whose handler has started. The handler's own fault is a known
+// outcome, unless the call is a retry, of which an earlier attempt may commit.
+func (f *failure) afterUndoneTurn(retry bool) *failure {
 	if f == nil || f.delivery != actorv1.CallError_NOT_DELIVERED {
 		return f
 	}
 	text := f.text + "; the handler may have run, but this attempt committed nothing"
-	return &failure{code: f.code, text: text, reason: f.reason, delivery: actorv1.CallError_MAYBE_DELIVERED}
+	delivery := actorv1.CallError_MAYBE_DELIVERED
+	if !retry && (f.reason == malformed || f.reason == application) {
+		delivery = actorv1.CallError_DELIVERED
+	}
+	return &failure{code: f.code, text: text, reason: f.reason, delivery: delivery}
 }
 
 func (f *failure) err() error {

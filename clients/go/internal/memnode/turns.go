@@ -273,7 +273,7 @@ func (n *Node) finishCall(t *turn, r result) {
 func (n *Node) answer(a *actor, m *message, r result) {
 	a.calls = slices.DeleteFunc(a.calls, func(other *message) bool { return other == m })
 	if m.undone {
-		r.failure = r.failure.afterUndoneTurn()
+		r.failure = r.failure.afterUndoneTurn(m.call.GetRetry())
 	}
 	if delete(n.nested, m); m.isAsk {
 		m.answer <- r

@@ -31,7 +31,7 @@ _MAX_KEY_BYTES = 256
 _DEFAULT_IDLE_MS = 120_000
 _DEFAULT_TURN_MS = 30_000
 _RECEIPT_RETENTION = 24 * 3600_000
-_DELIVERED_REASONS = ("APPLICATION", "TOO_LARGE")
+_RECEIPT_REASONS = ("APPLICATION", "TOO_LARGE")
 
 
 class LocalKit(Kit):
@@ -113,9 +113,10 @@ class _LocalRuntime:
         if not turn.done():
             raise UnknownOutcomeError(f"the call may have taken effect: {call.actor} is late", reason="TIMEOUT")
         if error := turn.result().error:
-            if turn.result().invalid_result and actor.durable and error.reason not in _DELIVERED_REASONS:
+            if turn.result().invalid_result and actor.durable and error.reason not in _RECEIPT_REASONS:
                 text = f"{error}; the handler may have run, but this attempt committed nothing"
-                raise with_unknown_outcome(error_for(error.code, text, error.reason))
+                undone = error_for(error.code, text, error.reason)
+                raise undone if error.reason == "MALFORMED" else with_unknown_outcome(undone)
             raise error_for(error.code, str(error), error.reason)
         return turn.result().reply
 
@@ -261,7 +262,7 @@ class _LocalRuntime:
                 return Result(error=error_for(Code.FAILED_PRECONDITION, text, "APPLICATION"))
             result = await self._run(actor, turn, reply_is_stored=actor.durable and not reads)
             failure = result.error
-            final = not failure or (failure.reason in _DELIVERED_REASONS and not _rules.is_transient(failure))
+            final = not failure or (failure.reason in _RECEIPT_REASONS and not _rules.is_transient(failure))
             if final and not reads and not result.undecodable:
                 self._store_receipt(actor, call, "ask", result)
             return result

@@ -39,11 +39,13 @@ export class CallFailure extends RpcError {
   }
 
   /** The same failure for an ask whose handler has started. Only a durable turn can be undone. */
-  afterHandler(durable: boolean): CallFailure {
+  afterHandler(durable: boolean, retry: boolean): CallFailure {
     if (this.delivery !== "NOT_DELIVERED") return this;
     if (!durable) return new CallFailure(this.why, this.text, "DELIVERED", this.code);
     const text = `${this.text}; the handler may have run, but this attempt committed nothing`;
-    return new CallFailure(this.why, text, "MAYBE_DELIVERED", this.code);
+    // The handler's own fault is a known outcome, unless an earlier attempt may commit.
+    const known = !retry && (this.why === "MALFORMED" || this.why === "APPLICATION");
+    return new CallFailure(this.why, text, known ? "DELIVERED" : "MAYBE_DELIVERED", this.code);
   }
 
   /** Another attempt is pointless. */

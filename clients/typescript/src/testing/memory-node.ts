@@ -231,7 +231,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
 
   private async ask(call: Call, { timeoutMs, signal, traceparent }: UnaryOptions): Promise<string> {
     const actor = this.targetOf(call);
-    const { message: method, idempotencyKey, callers, readOnly } = call;
+    const { message: method, idempotencyKey, callers, readOnly, retry } = call;
     const tooDeep = callers.length > LIMITS.callDepth;
     if (tooDeep || this.waitsFor(actor.name, callers)) {
       const chain = [...callers, actor.name].join(" -> ");
@@ -245,7 +245,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     const result = await new Promise<Answer | RpcError>((resolve) => {
       const answer = (result: Answer | RpcError) => {
         actor.asks.delete(ask);
-        resolve(ask.started && result instanceof CallFailure ? result.afterHandler(actor.type.durable) : result);
+        resolve(ask.started && result instanceof CallFailure ? result.afterHandler(actor.type.durable, retry) : result);
       };
       const messageId = messageIdOf(actor.name, askIdOf(call));
       const ask: Ask = {

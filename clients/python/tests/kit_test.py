@@ -508,6 +508,11 @@ class Scenarios:
             with self.subTest(text):
                 self.assertEqual(self.handler_text(code, self.failing(error)), text)
 
+    def test_the_deciding_member_survives_a_large_group_and_a_system_exit(self) -> None:
+        members = [SystemExit(), *map(ValueError, range(200)), troupe.DoNotRetryError("declined")]
+        text = self.handler_text("FAILED_PRECONDITION", self.failing(BaseExceptionGroup("all", members)))
+        self.assertRegex(text, "^declined, in all: ")
+
     def test_a_long_chain_of_causes_is_cut(self) -> None:
         error: Exception = KeyError()
         for number in range(2000):

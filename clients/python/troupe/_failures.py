@@ -10,6 +10,17 @@ _MAX_DESCRIBED_ERRORS = 100
 _CAUSED_BY = ", caused by "
 
 
+def as_exception(failure: BaseException) -> Exception:
+    """SystemExit would end the event loop, and CancelledError would leave the node without a result."""
+    if isinstance(failure, Exception):
+        return failure
+    if isinstance(failure, BaseExceptionGroup):
+        return ExceptionGroup(failure.message, [as_exception(each) for each in failure.exceptions])
+    error = RuntimeError(f"the handler raised {failure!r}")
+    error.__cause__ = failure
+    return error
+
+
 def members_of(error: Exception) -> Iterator[Exception]:
     """The exceptions in a group and its nested groups, or else the exception itself."""
     pending = [error]

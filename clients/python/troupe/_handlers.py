@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from ._encoding import BadValueError
-from ._failures import deciding_error, members_of, text_of
+from ._failures import as_exception, deciding_error, members_of, text_of
 from ._places import Occupant, Places
 from ._streams import log
 from .errors import Code, RetryLaterError, TroupeError
@@ -122,10 +122,7 @@ class Job(Occupant):
             if _concerns_the_program(error, task):
                 raise
             failure = error
-        if isinstance(failure, Exception):
-            raise failure
-        # SystemExit would end the event loop, and CancelledError would leave the node without a result.
-        raise RuntimeError(f"the handler raised {failure!r}") from failure
+        raise as_exception(failure)
 
     async def _call_in_thread(self, function: Callable[[], Any]) -> tuple[Any, BaseException | None]:
         outcome: asyncio.Future[tuple[Any, BaseException | None]] = asyncio.get_running_loop().create_future()
@@ -169,7 +166,11 @@ def describe(error: Exception, what: str = "a handler", *, expected: bool = True
         log.log(logging.INFO if expected and on_purpose else logging.ERROR, "%s failed", what, exc_info=error)
     deciding = deciding_error(error)
     code = deciding.code if isinstance(deciding, TroupeError) else Code.INTERNAL
-    return code, text_of(error)[:_MAX_ERROR_CHARACTERS].encode(errors="backslashreplace").decode()
+    text = text_of(error)
+    # The limit must not cut off the member that explains the code.
+    if len(text) > _MAX_ERROR_CHARACTERS and deciding is not error:
+        text = f"{text_of(deciding)}, in {text}"
+    return code, text[:_MAX_ERROR_CHARACTERS].encode(errors="backslashreplace").decode()
 
 
 def process_name() -> str:

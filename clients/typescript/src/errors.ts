@@ -170,9 +170,21 @@ export function onlyRetriesLater(thrown: unknown): boolean {
   }
 }
 
+/** If the text will be cut, it begins with the member that explains the code. */
+function failureText(thrown: unknown): string {
+  const text = textOf(thrown);
+  if (text.length <= MAX_HANDLER_ERROR_LENGTH) return text;
+  try {
+    const deciding = decidingError(thrown);
+    return deciding && deciding !== thrown ? `${textOf(deciding)}, in ${text}` : text;
+  } catch {
+    return text;
+  }
+}
+
 /** Encodes what a handler threw. Neither the code nor the text is ever empty, because that means success. */
 export function handlerFailure(thrown: unknown): HandlerFailure {
-  const text = textOf(thrown).slice(0, MAX_HANDLER_ERROR_LENGTH);
+  const text = failureText(thrown).slice(0, MAX_HANDLER_ERROR_LENGTH);
   const error = text.replace(/\p{Surrogate}/gu, "\ufffd") || "the handler failed";
   const failure = (code: Code) => ({ code: CODES.indexOf(code) + 1, error });
   try {

@@ -47,3 +47,8 @@ test("a cause decides neither the code nor the retry", () => {
   const thrown = new Error("gave up", { cause: later });
   assert.deepEqual(handlerFailure(thrown), { code: 13, error: "gave up, caused by busy" });
 });
+
+test("the deciding member of a large group is not cut off", () => {
+  const others = Array.from({ length: 200 }, (_, i) => new Error(`connection ${String(i)} was refused`));
+  assert.match(handlerFailure(new AggregateError([...others, gone], "all")).error, /^gone, in all: /);
+});

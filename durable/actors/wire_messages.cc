@@ -21,8 +21,9 @@ absl::Status MaybeDeliveredWithText(const absl::Status& error, absl::string_view
   CallError::Reason reason = ErrorOfCall(error).reason();
   // Python's SDK of release 0.6 takes MAILBOX_FULL to mean that nothing was done, whatever the delivery says.
   if (reason == CallError::MAILBOX_FULL) reason = CallError::OVERLOADED;
-  // That advice is safe only for a call that was not delivered.
-  const std::string cause = absl::StrReplaceAll(text, {{": retry later", ""}});
+  // These phrases are about a queue or a refused commit. They would mislead a caller whose handler has run.
+  const std::string cause =
+      absl::StrReplaceAll(text, {{": retry later", ""}, {"; nothing was done", ""}, {", try again in a moment", ""}});
   return WithCallError(absl::Status(error.code(), cause), reason, CallError::MAYBE_DELIVERED);
 }
 

@@ -43,7 +43,7 @@ CallAdvice AdviceFor(CommandCall call, const absl::Status& status, CallError::Re
     case CallError::OVERLOADED:
       if (is_virtual) {
         return {ExitCode::kRefused,
-                "send fewer messages at a time; troupe actor describe shows the queues, and troupe status full disks"};
+                "troupe status names full disks; if troupe actor describe shows full queues, send fewer messages"};
       }
       return {ExitCode::kRefused, "send fewer messages at a time; troupe actors shows the mailboxes"};
     case CallError::HOST_UNAVAILABLE:

@@ -110,7 +110,8 @@ on a pipe never ask.
        or publish --ack was not acknowledged
     2  usage error: an invalid command, flag, quote or file
     3  no endpoint is reachable, or the TLS handshake failed
-    4  the request timed out, or the key's shard or the actor's node is unavailable
+    4  the request timed out, or the key's shard or the actor's node is unavailable;
+       also overload after a handler has run. The error says if the call may have taken effect
     5  the server rejected the request: access denied, a limit, overload, a refused change, an error
     6  the cluster is unhealthy or not balanced, a drain is stuck, a verification failed,
        or a backup would be incomplete

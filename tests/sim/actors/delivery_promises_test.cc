@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/owner/owner_table.h"
@@ -198,7 +199,8 @@ class PromiseTrial {
       const CallError::Delivery delivery = durable::ErrorOfCall(result.status()).delivery();
       counts_.succeeded += result.ok();
       counts_.maybe_delivered += delivery == CallError::MAYBE_DELIVERED;
-      if (delivery != CallError::NOT_DELIVERED) return;
+      const bool claims_no_effect = absl::StrContains(result.status().message(), "nothing was done");
+      if (delivery != CallError::NOT_DELIVERED && !claims_no_effect) return;
       ++counts_.not_delivered;
       ledger_.OnNotDelivered(text, result.status());
     });

@@ -16,6 +16,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/storage/rocksdb/rocksdb_batch_writer.h"
 #include "kvstore/storage/rocksdb/rocksdb_cache_budget.h"
 #include "kvstore/storage/rocksdb/rocksdb_cache_misses.h"
 #include "kvstore/storage/rocksdb/rocksdb_checked_scan.h"
@@ -24,7 +25,6 @@
 #include "kvstore/storage/rocksdb/rocksdb_guarded_files.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_view.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
-#include "kvstore/storage/rocksdb/state_batch_writer.h"
 #include "kvstore/storage/rocksdb/state_row_types.h"
 #include "kvstore/storage/rocksdb/state_rows.h"
 #include "kvstore/storage/rows.h"

@@ -30,7 +30,7 @@
 #include <vector>
 
 #include "kvstore/storage/rocksdb/deleted_ranges.h"
-#include "kvstore/storage/rocksdb/dropped_tables.h"
+#include "kvstore/storage/rocksdb/rocksdb_dropped_tables.h"
 #include "kvstore/storage/rocksdb/rocksdb_key_counter.h"
 #include "kvstore/storage/rocksdb/rocksdb_layout_cache.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_sizes.h"

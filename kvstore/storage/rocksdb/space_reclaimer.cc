@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "kvstore/storage/rocksdb/dropped_tables.h"
+#include "kvstore/storage/rocksdb/rocksdb_dropped_tables.h"
 
 namespace troupe {
 namespace {

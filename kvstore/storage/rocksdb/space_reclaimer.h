@@ -10,7 +10,7 @@
 //
 // An erased replica's space returns about 3 s after the last erasure, or every 20 s during a rebalance. An earlier
 // snapshot transfer or listing delays that until it ends. On an idle node with ample space, splits and transfers also
-// delay it, except for the tables that hold nothing else (dropped_tables.h).
+// delay it, except for the tables that hold nothing else (rocksdb_dropped_tables.h).
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_SPACE_RECLAIMER_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_SPACE_RECLAIMER_H_
 

@@ -1,4 +1,4 @@
-#include "kvstore/storage/rocksdb/dropped_tables.h"
+#include "kvstore/storage/rocksdb/rocksdb_dropped_tables.h"
 
 #include <rocksdb/convenience.h>
 
@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/storage/rocksdb/state_batch_writer.h"
+#include "kvstore/storage/rocksdb/rocksdb_batch_writer.h"
 #include "kvstore/storage/rocksdb/state_rows.h"
 
 namespace troupe {

@@ -1,7 +1,7 @@
 // Deletes the tables that hold only records of dropped states. That needs no free space, unlike a compaction, so it
 // works on a full disk. Thread-safe.
-#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_DROPPED_TABLES_H_
-#define TROUPE_KVSTORE_STORAGE_ROCKSDB_DROPPED_TABLES_H_
+#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_DROPPED_TABLES_H_
+#define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_DROPPED_TABLES_H_
 
 #include <rocksdb/db.h>
 
@@ -29,4 +29,4 @@ class DroppedTables {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_DROPPED_TABLES_H_
+#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_DROPPED_TABLES_H_

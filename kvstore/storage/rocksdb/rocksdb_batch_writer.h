@@ -1,6 +1,6 @@
 // Collects rows for one atomic write to the state store.
-#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_BATCH_WRITER_H_
-#define TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_BATCH_WRITER_H_
+#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_BATCH_WRITER_H_
+#define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_BATCH_WRITER_H_
 
 #include <rocksdb/options.h>
 #include <rocksdb/write_batch.h>
@@ -37,4 +37,4 @@ class BatchWriter final : public RowWriter {
 
 }  // namespace troupe::state_rows
 
-#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_BATCH_WRITER_H_
+#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_BATCH_WRITER_H_

@@ -355,6 +355,18 @@ TEST_F(JobTurnsTest, BadInputChangesNothing) {
   EXPECT_EQ(Call("clerk:a", "add", "0"), "1");
 }
 
+TEST(QueuedRowVersionTest, OnlyARequestOrAStoredIdRaisesTheVersion) {
+  durable::pb::QueuedMessage message;
+  const auto needed = [&] {
+    return VersionNeededByRow(static_cast<uint32_t>(SystemKind::kActor), "q{probe:a}", message.SerializeAsString());
+  };
+  EXPECT_EQ(needed(), kActorsVersion);
+  message.set_tag(1);
+  EXPECT_EQ(needed(), kActorOperationsVersion);
+  message.set_id("an ID");
+  EXPECT_EQ(needed(), kProgressVersion);
+}
+
 using Version11JobTurnsTest = WithoutOverflow<JobTurnsTest>;
 
 TEST_F(Version11JobTurnsTest, WhatRelease04WouldIgnoreWaitsForTheUpgrade) {

@@ -88,7 +88,7 @@ class SharedEventRowsTest(MessagingFormatsTest):
 
 
 class BackupFormatTest(cli_jobs.CliJobsTest):
-    def test_a_new_form_of_schedule_and_a_queued_request_need_format_4(self):
+    def test_a_new_form_of_schedule_needs_format_4_and_the_id_of_a_queued_message_format_5(self):
         def declaring(name):
             return {"name": name, "durable": True, "methods": [{"name": "run"}]}
 
@@ -111,8 +111,8 @@ class BackupFormatTest(cli_jobs.CliJobsTest):
             (reminding("*/5 0 29 2 *"), 3),
             (reminding("0/5 0 29 2 *"), 4),
             (reminding("@yearly"), 4),
-            (sending(), 3),
-            (sending(reply_method="run"), 4),
+            (sending(), 5),
+            (sending(reply_method="run"), 5),
         ]
         for number, (turn, expected) in enumerate(turns):
             call = actors.Ask.future(actor_pb2.Call(actor="job:1", message="run"), timeout=node.DEADLINE)

@@ -12,9 +12,9 @@ constexpr uint64_t kMaxPieceBytes = 256 << 10;
 constexpr uint64_t kMinPiecesPerSecond = 8;
 // While the shard takes writes, the copy pauses if it has had to wait for threads, since clients' requests then wait
 // for them too. On a saturated node it works a quarter of the time.
-constexpr int kPausePerWait = 8;
+constexpr int kPausePerWait = 16;
 constexpr int kMaxPausePerWork = 3;
-constexpr Duration kMaxPauseForWork = absl::Milliseconds(100);
+constexpr Duration kMaxOwedPause = absl::Seconds(1);
 constexpr Duration kRetryDelay = absl::Milliseconds(10);
 constexpr Duration kMinBackoff = absl::Seconds(1);
 constexpr Duration kMaxBackoff = absl::Minutes(1);
@@ -132,8 +132,10 @@ void SplitMachine::OnSuccess(SplitAction action, const SplitOutcome& outcome, In
       copied_bytes_ += outcome.bytes;
       const Duration at_rate = absl::Seconds(static_cast<double>(outcome.bytes) / static_cast<double>(rate_));
       const Duration took = now - began_;
-      const Duration pause =
-          std::min({kPausePerWait * (took - outcome.work), kMaxPausePerWork * took, kMaxPauseForWork});
+      // Even on a saturated node most pieces get a thread at once, so one long wait must slow the next pieces too.
+      owed_pause_ = std::min(owed_pause_ + kPausePerWait * (took - outcome.work), kMaxOwedPause);
+      const Duration pause = std::min(owed_pause_, kMaxPausePerWork * took);
+      owed_pause_ -= pause;
       if (!sealed_) next_piece_ = std::max(began_ + at_rate, std::exchange(yields_, false) ? now + pause : now);
       if (outcome.last) stage_ = Stage::kCopied;
       break;

@@ -114,6 +114,7 @@ class SplitMachine {
   bool yields_ = false;        // whether the next piece may be followed by a pause for the sake of clients
   Instant retry_at_;
   Instant next_piece_;
+  Duration owed_pause_;  // grows with each wait for a thread, and shrinks with each pause
   Duration backoff_;
   uint64_t copied_bytes_ = 0;
 };

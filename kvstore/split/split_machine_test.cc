@@ -135,8 +135,11 @@ TEST_F(SplitMachineTest, TheCopyPausesOnlyIfItHasWaitedForThreadsAndHasSpace) {
     return machine_->next_step() - now_;
   };
   EXPECT_EQ(pause_after(10, 0), absl::ZeroDuration());
-  EXPECT_EQ(pause_after(10, 1), absl::Milliseconds(8));
+  EXPECT_EQ(pause_after(10, 1), absl::Milliseconds(16));
   EXPECT_EQ(pause_after(10, 10), absl::Milliseconds(60));
+  EXPECT_EQ(pause_after(30, 0), absl::Milliseconds(90));
+  EXPECT_EQ(pause_after(30, 0), absl::Milliseconds(10));
+  EXPECT_EQ(pause_after(30, 0), absl::ZeroDuration());
   facts_.needed_bytes = 100;
   facts_.spare_bytes = 300;
   EXPECT_EQ(pause_after(10, 10), absl::ZeroDuration());

@@ -118,6 +118,15 @@ void RemoveImports(rocksdb::Env& env, const std::string& directory) {
   }
 }
 
+// While a compaction runs, ingested tables land in level 0. Imports must wait before those stop all writes, at 36
+// tables.
+bool IsLevel0Crowded(rocksdb::DB& db) {
+  constexpr int kMaxTables = 20;
+  std::string tables;
+  return db.GetProperty(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &tables) &&
+         std::stoi(tables) >= kMaxTables;
+}
+
 // A batch that grows copies all that it has.
 size_t ExpectedChangeBytes(const StateChange& change) {
   constexpr size_t kAppliedBytes = 256, kRowBytes = 32;
@@ -280,6 +289,8 @@ absl::Status RocksDbStateStore::WriteTable(const std::string& path,
 }
 
 absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change) {
+  // A damaged store is not compacted any more, and has no limit on level 0.
+  if (!tolerates_damage_ && IsLevel0Crowded(*db_)) return absl::UnavailableError("compaction is behind");
   const absl::StatusOr<RowLayout> layout = LayoutFor(state, change);
   if (!layout.ok()) return layout.status();
   // Each kind of rows has a table of its own, so that none lies across the rows of other states.

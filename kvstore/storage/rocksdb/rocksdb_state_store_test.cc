@@ -89,6 +89,22 @@ TEST_F(AppliedPointTest, IsDurablyGoneWhenADropDeletesTables) {
   EXPECT_FALSE(stores_.states->Flushed(kState)->has_value());
 }
 
+using CrowdedImportTest = StoresFixture;
+
+TEST_F(CrowdedImportTest, WaitsForCompactionWhileOrdinaryWritesGoOn) {
+  rocksdb::DB& db = *stores_.state_db;
+  ASSERT_TRUE(db.SetOptions({{"disable_auto_compactions", "true"}}).ok());
+  const StateChange change{.writes = {{"a", "value", 1}}};
+  for (int i = 0; i < 20; ++i) {
+    ASSERT_EQ(stores_.states->Apply(kState, change), absl::OkStatus());
+    ASSERT_EQ(stores_.states->Flush(), absl::OkStatus());
+  }
+  EXPECT_TRUE(absl::IsUnavailable(stores_.states->Import(kState + 1, change)));
+  EXPECT_EQ(stores_.states->Apply(kState, change), absl::OkStatus());
+  ASSERT_TRUE(db.CompactRange({}, nullptr, nullptr).ok());
+  EXPECT_EQ(stores_.states->Import(kState + 1, change), absl::OkStatus());
+}
+
 using DroppedTablesTest = StoresFixture;
 
 TEST_F(DroppedTablesTest, AreDeletedEvenIfACompactionWritesThemAfterTheDrop) {

@@ -122,6 +122,8 @@ void RemoveImports(rocksdb::Env& env, const std::string& directory) {
 // tables.
 bool IsLevel0Crowded(rocksdb::DB& db) {
   constexpr int kMaxTables = 20;
+  // RocksDB stops no writes then, and on a tight disk the compaction may be waiting for a transfer to end.
+  if (db.GetOptions().disable_auto_compactions) return false;
   std::string tables;
   return db.GetProperty(rocksdb::DB::Properties::kNumFilesAtLevelPrefix + "0", &tables) &&
          std::stoi(tables) >= kMaxTables;

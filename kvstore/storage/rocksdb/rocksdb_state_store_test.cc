@@ -20,6 +20,7 @@
 #include "kvstore/storage/rocksdb/state_row_types.h"
 #include "kvstore/storage/rocksdb/state_rows.h"
 #include "kvstore/storage/testing/stores_fixture.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -93,7 +94,8 @@ using CrowdedImportTest = StoresFixture;
 
 TEST_F(CrowdedImportTest, WaitsForCompactionWhileOrdinaryWritesGoOn) {
   rocksdb::DB& db = *stores_.state_db;
-  ASSERT_TRUE(db.SetOptions({{"disable_auto_compactions", "true"}}).ok());
+  ASSERT_TRUE(
+      db.SetOptions({{"disable_auto_compactions", "false"}, {"level0_file_num_compaction_trigger", "30"}}).ok());
   const StateChange change{.writes = {{"a", "value", 1}}};
   for (int i = 0; i < 20; ++i) {
     ASSERT_EQ(stores_.states->Apply(kState, change), absl::OkStatus());
@@ -313,7 +315,12 @@ TEST_F(RocksDbStateStoreTest, IngestionBesideWritesFlushesAndCompactionsReportsN
   for (int i = 0; i < kImports; ++i) {
     // The tables of these two states span the imported ones, which therefore stay in level 0.
     for (const StateId state : {kState, StateId(9999)}) Apply(Writes(i, i + 1, "v"), state);
-    ASSERT_EQ(stores_.states->Import(StateId(10 + i), Writes(0, 5, "v")), absl::OkStatus());
+    absl::Status imported;
+    YieldUntil("compaction has caught up", [&] {
+      imported = stores_.states->Import(StateId(10 + i), Writes(0, 5, "v"));
+      return !absl::IsUnavailable(imported);
+    });
+    ASSERT_EQ(imported, absl::OkStatus());
     if (random_.PerMille(150)) {
       ASSERT_EQ(stores_.states->Flush(), absl::OkStatus());
     }

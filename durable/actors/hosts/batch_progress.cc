@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_limits.h"
 
 namespace troupe::durable {

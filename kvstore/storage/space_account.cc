@@ -6,8 +6,9 @@
 namespace troupe {
 namespace {
 
-// An entry is written to the write-ahead log, to a table of the log store, and to the state.
-constexpr uint64_t kDiskBytesPerEntryByte = 3;
+// An entry is written to the write-ahead log, to a table of the log store, to the state, and to the history of watches.
+// A flush or a compaction holds the last two twice for a moment.
+constexpr uint64_t kDiskBytesPerEntryByte = 6;
 // The history may always take this fraction of the disk reserve. Trimming it further would cost watchers their
 // positions, and free next to nothing.
 constexpr uint64_t kReservePerMinHistory = 16;

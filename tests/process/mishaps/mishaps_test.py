@@ -35,7 +35,7 @@ SAVED_KEYSPACE = [restart("n2", etcd_api.LISTEN), run("troupe status --wait=bala
                   run("troupe backup saved"), etcd_puts("b", then_lists="a b")]
 ROLL_BACK = "troupe restore saved --keyspace=default"
 SPLIT = run("troupe rebalance --shards=5")
-SPLIT_ENDS = status_says(r"Data\t5 shards.*\nPlacement\tbalanced")
+SPLIT_ENDS = status_says(r"Data\t5 shards.*\n(History.*\n)?Placement\tbalanced")
 
 TABLE = [
     # Files change under a running node.
@@ -171,7 +171,7 @@ TABLE = [
     Row("split_that_cannot_fit_is_given_up", [fill_volume("n3"), status_says("n3 is nearly full"), SPLIT],
         given=[mount_volume("n3")], cause="split of shard 0 waits for disk space on n3", alert="TroupeSplitWaiting",
         remedy=[run("troupe rebalance --shards=3"), free_volume("n3"),
-                status_says(r"Data\t3 shards.*\nPlacement\tbalanced")]),
+                status_says(r"Data\t3 shards.*\n(History.*\n)?Placement\tbalanced")]),
 
     # Shards split at a bad time, or by mistake.
     Row("split_during_a_forgotten_pause", [SPLIT], given=[run("troupe rebalance pause")],
@@ -185,7 +185,7 @@ TABLE = [
         remedy=[told("start n1, n3"), start("n1 n3"), SPLIT_ENDS]),
     Row("all_nodes_crash_during_a_split", [SPLIT, kill(ALL), start(ALL, join=False), SPLIT_ENDS]),
     Row("shard_count_mistyped", [run("troupe rebalance --shards=500"), run("troupe rebalance --shards=16"),
-                                 status_says(r"Data\t16 shards.*\nPlacement\tbalanced")]),
+                                 status_says(r"Data\t16 shards.*\n(History.*\n)?Placement\tbalanced")]),
 
     # An etcd keyspace is rolled back while its client runs.
     Row("default_keyspace_deleted",

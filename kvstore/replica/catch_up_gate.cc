@@ -42,11 +42,18 @@ Duration CatchUpGate::MaxPause() const {
 bool CatchUpGate::OthersAcceptWrites(const raft::Raft& raft, Instant now) const {
   const raft::Configuration& members = raft.configuration();
   if (host_.beats == nullptr || !members.IsVoter(raft.options().id)) return true;
+  if (IsAwaitedByLeader(raft, now)) return false;
   const auto has_space = [&](raft::ReplicaId voter) {
     return voter != raft.options().id && host_.beats->Heard(NodeOf(voter), now) &&
            host_.beats->DiskOf(NodeOf(voter), now).room == DiskRoom::kEnough;
   };
   return static_cast<size_t>(std::ranges::count_if(members.voters, has_space)) >= raft::Majority(members.voters.size());
+}
+
+bool CatchUpGate::IsAwaitedByLeader(const raft::Raft& raft, Instant now) const {
+  if (host_.beats == nullptr || !raft.configuration().IsVoter(raft.options().id)) return false;
+  const std::optional<Beats::Row> leader = host_.beats->RowOf(NodeOf(raft.leader()), shard_, now);
+  return leader.has_value() && leader->stall == Beats::Stall::kCommit;
 }
 
 std::optional<raft::Message> CatchUpGate::OfferFor(const raft::Raft& raft, const raft::Message& heartbeat,

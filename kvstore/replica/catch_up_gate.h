@@ -33,6 +33,9 @@ class CatchUpGate {
   bool IsOutdated(const raft::Raft& raft) const { return committed_ > raft.log().last_index(); }
   // Whether the shard has a quorum with free disk space without this replica.
   bool OthersAcceptWrites(const raft::Raft& raft, Instant now) const;
+  // Whether this replica is a voter, and its leader reports that it cannot commit. That shows a missing quorum even if
+  // all nodes look healthy, as when another replica is behind too, or a move has added a fourth voter.
+  bool IsAwaitedByLeader(const raft::Raft& raft, Instant now) const;
   // From then until OnInstalled, the replica has only its log, term and vote. It appends nothing.
   void OnStateDropped() { state_dropped_ = true; }
   bool state_dropped() const { return state_dropped_; }

@@ -689,7 +689,9 @@ TEST_F(ReplicaPartsTest, RepeatedOffersShareOneTransferWhichMayBeNewer) {
   SnapshotReceiver receiver(kId, kRange, host_);
   const raft::Message offer{
       .kind = MessageKind::kSnapshot, .from = Id(2), .to = Id(1), .term = raft::Term(1), .snapshot = {At(10)}};
-  for (int i = 0; i < 2; ++i) receiver.OnOffer(offer, raft_, context_, [&](const absl::Status&) { ++done; });
+  for (int i = 0; i < 2; ++i) {
+    receiver.OnOffer(offer, /*needed_for_quorum=*/false, raft_, context_, [&](const absl::Status&) { ++done; });
+  }
   EXPECT_EQ(raft_.commit(), LogIndex());
   RunTasks();
   EXPECT_EQ(transfers, 1);

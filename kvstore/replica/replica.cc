@@ -190,7 +190,8 @@ void Replica::Handle(RaftMessages messages, Context& context) {
 }
 
 void Replica::TakeOffer(raft::Message offer, Context& context) {
-  parts_->snapshots.OnOffer(std::move(offer), *parts_->raft, context,
+  const bool needed_for_quorum = parts_->gate.IsAwaitedByLeader(*parts_->raft, context.Now());
+  parts_->snapshots.OnOffer(std::move(offer), needed_for_quorum, *parts_->raft, context,
                             [this, context](const absl::Status& fetched) mutable {
                               if (absl::IsResourceExhausted(fetched)) DropOutdatedState(context);
                               if (fetched.ok()) Advance(context);

@@ -21,21 +21,22 @@ class SnapshotReceiver {
   // Passes the offer to Raft once the snapshot is on this node's disk. If that takes a transfer, calls `done` with its
   // status.
   template <typename Context, typename Done>
-  void OnOffer(raft::Message offer, raft::Raft& raft, Context& context, Done done) {
+  void OnOffer(raft::Message offer, bool needed_for_quorum, raft::Raft& raft, Context& context, Done done) {
     if (offer.snapshot.at.index <= raft.commit()) return raft.Step(offer);  // the leader's view is out of date
     if (MayPrecedeAcknowledgement(offer, raft)) return;
     offer_ = std::move(offer);
     if (fetched_.has_value()) return Deliver(raft, context);
     if (fetching_) return;
     fetching_ = true;
-    context.Then(host_.fetch({shard_, NodeOf(offer_.from), slots_}),
-                 [this, &raft, context, done](absl::StatusOr<FetchedState> fetched) mutable {
-                   fetching_ = false;
-                   if (!fetched.ok()) return done(fetched.status());  // the leader repeats its offer
-                   fetched_ = *std::move(fetched);
-                   Deliver(raft, context);
-                   done(absl::OkStatus());
-                 });
+    const FetchState fetch{
+        .shard = shard_, .from = NodeOf(offer_.from), .slots = slots_, .needed_for_quorum = needed_for_quorum};
+    context.Then(host_.fetch(fetch), [this, &raft, context, done](absl::StatusOr<FetchedState> fetched) mutable {
+      fetching_ = false;
+      if (!fetched.ok()) return done(fetched.status());  // the leader repeats its offer
+      fetched_ = *std::move(fetched);
+      Deliver(raft, context);
+      done(absl::OkStatus());
+    });
   }
 
   struct Install {

@@ -51,9 +51,19 @@ SplitAction SplitMachine::Choose(const SplitFacts& facts, Instant now) {
   // The other replicas have finished the split. Snapshots of the children will fit once this parent is erased.
   if (sealed_ && out_of_space_ && facts.order == SplitOrder::kPublished) return Release(Stage::kIdle);
   if (sealed_) return Continue(facts, now);
+  if (stage_ == Stage::kGivingUp) return GiveUpForSpace(now);
   // Once the split is published, the peers that could send the seal may be gone.
   if (facts.order == SplitOrder::kNone || facts.order == SplitOrder::kPublished) return Release(Stage::kIdle);
   if (facts.room == DiskRoom::kEnough && !out_of_space_ && !facts.transfer_needs_space) return Continue(facts, now);
+  return GiveUpForSpace(now);
+}
+
+SplitAction SplitMachine::GiveUpForSpace(Instant now) {
+  if (stage_ == Stage::kFlushed) {
+    stage_ = Stage::kGivingUp;
+    retry_at_ = now + kTimeToStopSeal;
+  }
+  if (stage_ == Stage::kGivingUp && now < retry_at_) return SplitAction::kWait;
   // The copy itself may have filled the disk, and would do so again.
   needs_space_ = true;
   BackOff(now);
@@ -169,14 +179,14 @@ size_t SplitMachine::piece_bytes() const {
 }
 
 CopyStatus SplitMachine::status() const {
-  if (stage_ == Stage::kIdle && needs_space_) return CopyStatus::kNeedsSpace;
+  if (stage_ == Stage::kGivingUp || (stage_ == Stage::kIdle && needs_space_)) return CopyStatus::kNeedsSpace;
   if (stage_ == Stage::kCopying || stage_ == Stage::kCopied) return CopyStatus::kCopying;
   return stage_ == Stage::kIdle || stage_ == Stage::kFailed ? CopyStatus::kNone : CopyStatus::kCopied;
 }
 
 void SplitMachine::CheckInvariants() const {
   using raft::Require;
-  const bool complete = stage_ == Stage::kCopied || stage_ == Stage::kFlushed;
+  const bool complete = stage_ == Stage::kCopied || stage_ == Stage::kFlushed || stage_ == Stage::kGivingUp;
   Require(running_ != SplitAction::kReserve || stage_ == Stage::kIdle, "a second pair of states is reserved");
   Require(running_ <= SplitAction::kReserve || HasStates(), "a split writes without having states");
   Require(running_ != SplitAction::kFinish || (sealed_ && complete), "a copy is finished too early");

@@ -70,6 +70,9 @@ class SplitMachine {
   static constexpr size_t kMirrorBytesDuringCopy = 2 << 20;
   // For so long, a sealed replica that lacks space leaves it to the others to finish the split.
   static constexpr Duration kTimeBeforeUsingReserve = absl::Seconds(10);
+  // A replica that runs out of space keeps a complete copy for this long. Its leader has been told of the copy, and may
+  // be sealing the shard, which would then serve nobody until the copy was made again.
+  static constexpr Duration kTimeToStopSeal = absl::Seconds(1);
 
   // `rate` is in bytes per second.
   explicit SplitMachine(uint64_t rate) : rate_(rate) {}
@@ -91,12 +94,13 @@ class SplitMachine {
   void CheckInvariants() const;
 
  private:
-  enum class Stage : uint8_t { kIdle, kCopying, kCopied, kFlushed, kFinished, kDivided, kFailed, kEnded };
+  enum class Stage : uint8_t { kIdle, kCopying, kCopied, kFlushed, kGivingUp, kFinished, kDivided, kFailed, kEnded };
 
   bool HasStates() const { return stage_ != Stage::kIdle && stage_ != Stage::kEnded; }
   SplitAction Choose(const SplitFacts& facts, Instant now);
   SplitAction Begin(const SplitFacts& facts, Instant now);
   SplitAction Continue(const SplitFacts& facts, Instant now) const;
+  SplitAction GiveUpForSpace(Instant now);
   SplitAction Release(Stage next);
   void OnNoSpace(Instant now);
   void OnSuccess(SplitAction action, const SplitOutcome& outcome, Instant now);

@@ -76,6 +76,25 @@ TEST_F(SplitMachineTest, ACopyThatFillsTheDiskIsDroppedAndRetriedEverLater) {
   }
 }
 
+TEST_F(SplitMachineTest, ACompleteCopyOnAFullDiskStillServesASealThatWasUnderWay) {
+  StepUntilItWaits();
+  facts_.room = DiskRoom::kLow;
+  EXPECT_EQ(Step(), kWait);
+  facts_.sealed = true;
+  EXPECT_EQ(StepUntilItWaits(), (std::vector{kFinish, kDivide, kRelease}));
+}
+
+TEST_F(SplitMachineTest, ACompleteCopyOnAFullDiskIsDroppedOnceTheLeaderMustHaveHeard) {
+  StepUntilItWaits();
+  facts_.room = DiskRoom::kLow;
+  EXPECT_EQ(Step(), kWait);
+  EXPECT_EQ(machine_->status(), CopyStatus::kNeedsSpace);
+  EXPECT_EQ(machine_->next_step() - now_, SplitMachine::kTimeToStopSeal);
+  now_ = machine_->next_step();
+  EXPECT_EQ(Step(), kRelease);
+  EXPECT_EQ(machine_->status(), CopyStatus::kNeedsSpace);
+}
+
 TEST_F(SplitMachineTest, OnlyAnUnsealedCopyGivesWayToATransfer) {
   EXPECT_EQ(Step(), kReserve);
   facts_.transfer_needs_space = true;

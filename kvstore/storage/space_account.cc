@@ -302,7 +302,9 @@ StateSize SpaceAccount::SizeOf(StateId state) const {
 
 bool SpaceAccount::AwaitsSizeOf(StateId state) const {
   MutexLock lock(mutex_);
-  return volumes_.has_value() && !sizes_.contains(state);
+  // A state that was measured before it became a replica's may have held only the first part of a snapshot.
+  const auto has_state = [state](const auto& replica) { return replica.second == state; };
+  return volumes_.has_value() && std::ranges::none_of(replicas_, has_state);
 }
 
 void SpaceReservation::Track(StateId state) {

@@ -46,6 +46,14 @@ TEST_F(SpaceAccountTest, AReservationHoldsWhatItHasYetToWrite) {
   EXPECT_NE(Transfer(2, 500), nullptr);
 }
 
+TEST_F(SpaceAccountTest, TheSizeOfASnapshotCountsOnlyOnceItIsInstalled) {
+  sizes_[StateId(9)] = {.bytes = 5};
+  Measure();
+  EXPECT_TRUE(account_->AwaitsSizeOf(StateId(9)));
+  account_->SetStates({{1, StateId(9)}}, sizes_);
+  EXPECT_FALSE(account_->AwaitsSizeOf(StateId(9)));
+}
+
 TEST_F(SpaceAccountTest, WorkGivesWayToUsersWrites) {
   const auto work = Transfer(1, 700);
   EXPECT_EQ(work->Admit(300), Admission::kGranted);

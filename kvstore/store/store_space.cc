@@ -92,7 +92,7 @@ std::function<Future<FetchedState>(FetchState)> Store::SizedFetch() const {
       what.bytes = std::min(what.bytes, others.at(what.from)->SizeOf(what.shard).bytes);
     }
     const ClusterMap::Node* const self = map->Find(cluster.self().id);
-    what.needed_for_quorum = self != nullptr && IsNeededForQuorum(*map, what.shard, self->number, *beats, now);
+    what.needed_for_quorum |= self != nullptr && IsNeededForQuorum(*map, what.shard, self->number, *beats, now);
     return snapshots.Ask(what, kTransferTimeout);
   };
 }

@@ -58,11 +58,11 @@ struct FetchedState {
 struct FetchState {
   using Result = FetchedState;
   ShardId shard = 0;
-  uint32_t from = 0;  // the number of the node
-  SlotRange slots;    // a key outside of these fails the transfer
-  // The store fills these in: the state's size if that is known, and whether the shard can commit nothing without this
-  // replica. The transfer may then use a part of the disk reserve.
-  uint64_t bytes = 0;
+  uint32_t from = 0;   // the number of the node
+  SlotRange slots;     // a key outside of these fails the transfer
+  uint64_t bytes = 0;  // the state's size, which the store fills in if it is known
+  // Whether the shard can commit nothing without this replica. The transfer may then use a part of the disk reserve.
+  // The store also sets this if too many of the other replicas' nodes are down or full.
   bool needed_for_quorum = false;
 };
 // A snapshot could not be read from this state.

@@ -96,6 +96,13 @@ class DiskPlanningTest(scale_cluster.ScaleTest):
                  if kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).value != value]
         self.assertEqual(wrong, [])
 
+    def watch(self):
+        watches = coordination_pb2_grpc.WatchServiceStub(self.nodes[0].channel)
+        watch = watches.Watch(coordination_pb2.WatchRequest(key=b"config/", prefix=True))
+        self.addCleanup(watch.cancel)
+        next(watch)
+        return watch
+
     def shard_of_tag(self):
         number = self.nodes[0].kv.Get(kv_pb2.GetRequest(key=b"{a}big0"), timeout=node.DEADLINE).shard
         return next(each for each in self.shards() if each.id == number)
@@ -136,11 +143,8 @@ class DiskPlanningTest(scale_cluster.ScaleTest):
         self.assert_has_all_keys()
 
     def test_an_idle_watch_does_not_fill_the_disk(self):
-        (n1,) = self.form(200)
-        watches = coordination_pb2_grpc.WatchServiceStub(n1.channel)
-        watch = watches.Watch(coordination_pb2.WatchRequest(key=b"config/", prefix=True))
-        self.addCleanup(watch.cancel)
-        next(watch)
+        self.form(200)
+        watch = self.watch()
         self.load(300, distinct=10)
         self.write({b"config/a": b"1"})
         self.assertEqual(next(event for page in watch for event in page.events).key, b"config/a")
@@ -170,6 +174,12 @@ class DiskPlanningTest(scale_cluster.ScaleTest):
 
     def test_a_node_that_returns_after_a_few_writes_catches_up_by_log(self):
         n3 = self.stop_a_tight_node()
+        self.load(35)
+        self.assert_catches_up(n3)
+
+    def test_a_watched_replica_that_catches_up_by_log_allows_for_its_history(self):
+        n3 = self.stop_a_tight_node()
+        self.watch()
         self.load(35)
         self.assert_catches_up(n3)
 

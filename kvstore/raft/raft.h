@@ -163,6 +163,9 @@ class Raft {
   // Tells a leader that a replica lives, though its answer to a heartbeat may be late. This counts for check-quorum
   // only.
   void Heard(ReplicaId replica);
+  // Tells a follower that the leader of its term has committed its own entry at `index`, before an append or a
+  // heartbeat says so. It has no effect unless the log has that entry.
+  void LearnCommit(LogIndex index);
 
   // Drops the log up to `index`. A state that has that entry must be on disk, since a start needs one.
   void Compact(LogIndex index);

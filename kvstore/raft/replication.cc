@@ -203,6 +203,12 @@ void Raft::OnAppendReply(const Message& m) {
   MaybeFinishTransfer(m.from, progress);
 }
 
+// Two logs with an entry of the same index and term are equal up to that entry (Raft 5.3).
+void Raft::LearnCommit(LogIndex index) {
+  if (role_ == Role::kFollower && log_.Matches(index, term_)) CommitTo(index);
+  CheckInvariants();
+}
+
 void Raft::MaybeCommit() {
   std::vector<LogIndex> matches;
   for (ReplicaId voter : configuration().voters) {

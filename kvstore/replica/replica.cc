@@ -376,29 +376,6 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
   Advance(context);
 }
 
-void Replica::Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context) {
-  if (parts_->splitter.has_split()) return reply(SplitError(shard_));
-  if (replica::kShardScans.IsFull(parts_->reads.scans(), kMaxScans * host_.scale.requests, shard_))
-    return reply(replica::BusyError(shard_));
-  parts_->reads.Add(std::move(confirm), std::move(reply));
-  Advance(context);
-}
-
-void Replica::Handle(BeginTentativeRead begin, Reply<TentativeRead> reply, Context& context) {
-  Parts& p = *parts_;
-  if (p.leads() && p.reader.IsReadable(begin.read, p.raft->commit())) {
-    if (std::optional<Future<void>> round = p.reads.BeginSharedRound(*p.raft, host_.begin_read_round)) {
-      return reply(TentativeRead{p.reader.GrantRead(p.raft->term(), context.Now()), *std::move(round)});
-    }
-  }
-  auto [confirmed, confirm] = MakeFuture<ConfirmedState>(context.system().executor(), reply.deadline());
-  std::move(confirmed).Then([reply = std::move(reply)](absl::StatusOr<ConfirmedState> state) mutable {
-    if (!state.ok()) return reply(state.status());
-    reply(TentativeRead{*std::move(state), ResolvedFuture<void>(absl::OkStatus())});
-  });
-  Handle(std::move(begin.read), std::move(confirm), context);
-}
-
 void Replica::Handle(ConvertLayout, Reply<ConversionProgress> reply, Context& context) {
   if (!parts_->raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
   if (parts_->splitter.copying()) return reply(absl::UnavailableError("a split is copying the rows"));

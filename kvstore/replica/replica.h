@@ -111,6 +111,9 @@ class Replica : public Actor<Replica> {
   // Calls `done` with the outcome of a read index round.
   template <typename Done>
   void ConfirmLeadership(Instant deadline, Context& context, Done done);
+  void ReadAsFollower(ConfirmRead read, Reply<TentativeRead> reply, Context& context);
+  // Goes as far as it can without waiting.
+  void ApplyUpTo(raft::LogIndex read_index, Context& context);
 
   // Runs after every event, and does all the work that has become possible.
   void Advance(Context& context);

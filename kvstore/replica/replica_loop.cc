@@ -51,20 +51,27 @@ void Replica::Advance(Context& context) {
 void Replica::RequestReadIndex(Context& context) {
   auto round = parts_->reads.RequestReadIndex(*parts_->raft, host_.begin_read_round);
   if (!round.has_value()) return;
-  context.Then(std::move(round->confirmed), [this, context, id = round->id](const absl::Status& confirmed) mutable {
-    parts_->reads.OnSharedRound(id, confirmed.ok(), *parts_->raft);
-    Advance(context);
-  });
+  context.Then(std::move(round->confirmed),
+               [this, context, id = round->id](const absl::StatusOr<raft::LogIndex>& confirmed) mutable {
+                 parts_->reads.OnSharedRound(id, confirmed.ok(), *parts_->raft);
+                 Advance(context);
+               });
 }
 
-// The entry stands in for replies to heartbeats, so it waits for one: that would have shown that the log was rolled
-// back.
+// A follower's entry stands in for replies to heartbeats, so it waits for one: that would have shown that the log was
+// rolled back. A leader's entry gives followers their read indexes, so it waits for a commit in this term: until then,
+// an earlier leader may have committed more.
 void Replica::PublishTerm() {
   Parts& p = *parts_;
+  const raft::Raft& raft = *p.raft;
+  const bool follows = raft.leader() != raft::kNobody && p.heartbeat_term == raft.term();
+  const bool has_read_index = raft.role() == raft::Role::kLeader && raft.log().Matches(raft.commit(), raft.term());
   std::optional<ReplicaTerm> entry;
-  if (p.raft->leader() != raft::kNobody && p.heartbeat_term == p.raft->term())
-    entry = {p.raft->options().id, p.raft->term()};
+  if (follows || has_read_index) entry = {raft.options().id, raft.term()};
   if (std::exchange(p.published_term, entry) != entry) host_.terms->Set(shard_, entry);
+  if (has_read_index && std::exchange(p.published_commit, raft.commit()) != raft.commit()) {
+    host_.terms->SetCommit(shard_, raft.commit());
+  }
 }
 
 void Replica::ServeChanges(Context& context) {
@@ -134,8 +141,9 @@ void Replica::Apply(Context& context) {
   using Step = replica::ShardStateMachine::Step;
   Parts& p = *parts_;
   while (true) {
-    Step step =
-        p.state.ApplyNext(*p.raft, /*urgent=*/p.leads() || p.proposals.has_proposed() || p.splitter.awaits_seal());
+    const bool urgent = p.leads() || p.proposals.has_proposed() || p.splitter.awaits_seal() ||
+                        p.state.applied_index() < p.follower_read_index;
+    Step step = p.state.ApplyNext(*p.raft, urgent);
     switch (step.kind) {
       case Step::Kind::kIdle:
         return;

@@ -116,6 +116,8 @@ struct Replica::Parts {
   raft::ReplicaId reported_leader;
   raft::Term heartbeat_term;  // the highest that was received since the start
   std::optional<ReplicaTerm> published_term;
+  raft::LogIndex published_commit;
+  raft::LogIndex follower_read_index;  // the latest one; entries up to it are applied without being collected first
   bool read_reminder_sent = false;
 };
 

@@ -52,7 +52,8 @@ KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void
       request_(std::move(request)),
       place_(std::move(place)),
       only_views_(!request_.pinned_views.empty() ||
-                  (request_.holds_views && router.routes().shared_map()->version >= kProgressVersion)) {}
+                  (request_.holds_views && router.routes().shared_map()->version >= kProgressVersion)),
+      own_node_(router.routes().OwnNumber()) {}
 
 void KeyListing::Next(Instant deadline, Reply<Page> reply) {
   deadline_ = deadline;
@@ -85,9 +86,13 @@ Future<Page> KeyListing::FirstPage(const ShardMap& map) {
   }
   auto [page, reply] = MakeFuture<Page>();
   BeginPage(std::move(reply));
-  const bool by_node =
-      !request_.holds_views && !slot.has_value() && router_.routes().shared_map()->version >= kOrderedKeysVersion;
-  by_node ? AskNodes() : Advance();
+  // A single leader is asked directly, which saves the turn of its node's store.
+  const bool has_one_leader = slot.has_value() && !HasLocalFollower(shards.ShardOfSlot(*slot));
+  if (request_.holds_views || has_one_leader || router_.routes().shared_map()->version < kOrderedKeysVersion) {
+    Advance();
+  } else {
+    AskNodes(WantedShards(), ReadFrom::kLocalReplicas);
+  }
   return std::move(page);
 }
 
@@ -104,23 +109,38 @@ std::map<ShardId, uint64_t> KeyListing::views() {
   return views_;
 }
 
-void KeyListing::AskNodes() {
+bool KeyListing::HasLocalFollower(ShardId shard) const {
+  const Routes& routes = router_.routes();
+  return own_node_ != 0 && routes.IsLed(shard) && NodeOf(routes.LeaderOf(shard)) != own_node_;
+}
+
+std::vector<ShardId> KeyListing::WantedShards() {
+  MutexLock lock(mutex_);
+  return merger_->Wanted();
+}
+
+void KeyListing::AskNodes(const std::vector<ShardId>& shards, ReadFrom from) {
+  std::set<ShardId> followed;
   // In shard order, the first shard has a request of its own.
   std::map<std::pair<uint32_t, bool>, ScanShards> by_node;
   {
     MutexLock lock(mutex_);
     const std::vector<ShardId> wanted = merger_->Wanted();
-    for (const ShardId shard : wanted) {
+    for (const ShardId shard : shards) {
       const raft::ReplicaId leader = router_.routes().LeaderOf(shard);
       if (leader == raft::kNobody || !request_.consistency.Of(shard).linearizable()) continue;
-      ScanShards& scan = by_node[{NodeOf(leader), ComesFirst(shard, wanted)}];
+      const bool from_follower = from == ReadFrom::kLocalReplicas && HasLocalFollower(shard);
+      if (from_follower) followed.insert(shard);
+      ScanShards& scan = by_node[{from_follower ? own_node_ : NodeOf(leader), ComesFirst(shard, wanted)}];
       if (scan.shards.empty())
         scan = {.request = QuestionTo(shard, wanted).request, .shards = {}, .skip = request_.skip};
       scan.shards.push_back(shard);
     }
   }
   const auto answers = std::make_shared<FanIn<ShardScans>>(
-      ShardScans(), [self = shared_from_this()](ShardScans scans) { self->TakeScans(std::move(scans)); });
+      ShardScans(), [self = shared_from_this(), followed = std::move(followed)](ShardScans scans) mutable {
+        self->TakeScans(std::move(scans), std::move(followed));
+      });
   // Half of the time is left for the shards that do not answer this way.
   const Duration timeout = std::min(kNodeScanTimeout, (deadline_ - router_.executor().Now()) / 2);
   for (auto& [target, scan] : by_node) {
@@ -130,14 +150,18 @@ void KeyListing::AskNodes() {
   }
 }
 
-void KeyListing::TakeScans(ShardScans scans) {
+void KeyListing::TakeScans(ShardScans scans, std::set<ShardId> followed) {
   {
     MutexLock lock(mutex_);
     for (auto& [shard, chunk] : scans) {
       if (merger_->map().IsLive(shard)) merger_->Add(shard, std::move(chunk), request_.filter);
+      followed.erase(shard);
     }
   }
-  Advance();
+  if (followed.empty()) return Advance();
+  std::vector<ShardId> lagging = WantedShards();
+  std::erase_if(lagging, [&followed](ShardId shard) { return !followed.contains(shard); });
+  AskNodes(lagging, ReadFrom::kLeaders);
 }
 
 bool KeyListing::ComesFirst(ShardId shard, const std::vector<ShardId>& round) const {

@@ -3,8 +3,11 @@
 // Each round asks all shards that the page may need in parallel, so most pages take one or two rounds, whatever the
 // number of shards. Start one with Router::List. Read next: page_merger.h.
 //
-// A node scans all shards that it leads for one request. Page tokens in shard order name a shard and a position in it,
-// which every release understands. A token keeps naming a shard that has split until all of its range is listed.
+// The first round reads this node's own replicas, and asks the leaders only for the shards that the node lacks or lags
+// in. Each node gets one request for all of its shards (node_scan.h).
+//
+// Page tokens in shard order name a shard and a position in it, which every release understands. A token keeps naming a
+// shard that has split until all of its range is listed.
 #ifndef TROUPE_KVSTORE_SERVICE_KEY_LISTING_H_
 #define TROUPE_KVSTORE_SERVICE_KEY_LISTING_H_
 
@@ -12,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -87,9 +91,14 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   // One pass of the first page (replan.h). Later pages read only views, which outlast a split.
   Future<Page> FirstPage(const ShardMap& map);
   void BeginPage(Reply<Page> reply);
-  // Gets the first chunks of a listing with one request to each node. Advance asks the shards that this leaves out.
-  void AskNodes();
-  void TakeScans(ShardScans scans);
+  // Gets the first chunks of `shards` with one request to each node. Advance asks the shards that this leaves out.
+  enum class ReadFrom { kLocalReplicas, kLeaders };
+  void AskNodes(const std::vector<ShardId>& shards, ReadFrom from);
+  // `followed` has the shards whose local followers were asked.
+  void TakeScans(ShardScans scans, std::set<ShardId> followed);
+  // Whether this node has a replica of the shard that follows a leader elsewhere.
+  bool HasLocalFollower(ShardId shard) const;
+  std::vector<ShardId> WantedShards();
   // Asks every shard that the page waits for, or answers when there is none.
   void Advance();
   void Take(ShardId shard, absl::StatusOr<ScanResult> chunk);
@@ -113,6 +122,7 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   const std::shared_ptr<void> place_;
   // Whether nothing is read outside the views. Release 0.4 holds none just for large values, and never drops one early.
   const bool only_views_;
+  const uint32_t own_node_;  // its number in the cluster map; 0 if it has none yet
   Instant started_;
   Instant deadline_;
   bool begun_ = false;

@@ -67,7 +67,7 @@ class Router {
   Future<ScanResult> Scan(ShardId shard, ScanShard scan, Duration timeout);
   // Scans the shard that has the tag of the scan's prefix. Not with views.
   Future<ScanResult> ScanByTag(ScanShard scan, Duration timeout);
-  // Scans the shards that the node with this number leads. It is tried once.
+  // Scans the replicas of the node with this number. It is tried once.
   Future<ShardScans> ScanNode(uint32_t node, ScanShards scan, Duration timeout);
   // Asks the leader of a shard something else.
   Future<ChangePage> Changes(ShardId shard, ReadChanges read, Duration timeout);

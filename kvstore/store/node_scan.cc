@@ -47,7 +47,7 @@ Future<ShardScans> ScanReplicas(Executor& executor, StateStore& states, const Sh
         .Then([readable, result, shard = shard](absl::StatusOr<TentativeRead> begun) {
           if (!begun.ok()) return;
           readable->Update([&](ConfirmedShards& shards) { shards.emplace_back(shard, std::move(begun->state)); });
-          std::move(begun->confirmed).Then([result, shard](const absl::Status& confirmed) {
+          std::move(begun->confirmed).Then([result, shard](const absl::StatusOr<raft::LogIndex>& confirmed) {
             if (confirmed.ok()) result->Update([shard](TentativeScans& all) { all.confirmed.insert(shard); });
           });
         });
@@ -69,7 +69,7 @@ ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShard
   for (size_t i = 0; views.ok() && i < shards.size() && bytes < kMaxPageBytes && has_time(); ++i) {
     const auto& [shard, confirmed] = shards[i];
     StateView& view = *(*views)[i];
-    // A leader has applied something, so its state was dropped meanwhile, and would read as empty.
+    // The replica has applied something, so its state was dropped meanwhile, and would read as empty.
     if (view.applied().point.index == raft::LogIndex()) continue;
     absl::StatusOr<ScanResult> scan = ScanSkipping(view, map.RangeOf(shard), request, skip);
     if (!scan.ok()) continue;

@@ -1,5 +1,5 @@
-// Scans several shards that one node leads, for the price of one request, one thread hop and one cursor.
-// Each shard still confirms its leadership, in a round trip that they share and that runs during the scan.
+// Scans several replicas of one node, for the price of one request, one thread hop and one cursor. They share one round
+// trip (read_rounds.h), in which leaders confirm their leadership, and followers get their read indexes.
 #ifndef TROUPE_KVSTORE_STORE_NODE_SCAN_H_
 #define TROUPE_KVSTORE_STORE_NODE_SCAN_H_
 
@@ -17,8 +17,8 @@ namespace troupe {
 
 using ShardScans = std::vector<std::pair<ShardId, ScanResult>>;
 
-// A linearizable scan of each shard. The answer leaves out those that this node does not lead or cannot read in time,
-// and those beyond kMaxPageBytes in all. The caller asks them one by one, which also reports their errors.
+// A linearizable scan of each shard. The answer leaves out those that this node lacks, lags in or cannot read in time,
+// and those beyond kMaxPageBytes in all. The caller asks their leaders, which also report their errors.
 struct ScanShards {
   using Result = ShardScans;
   ScanRequest request;  // its shard is ignored

@@ -201,6 +201,12 @@ absl::StatusOr<Routes::Target> Routes::Find(ShardId shard, Tried& tried) {
   }
 }
 
+uint32_t Routes::OwnNumber() const {
+  const std::shared_ptr<const ClusterMap> map = shared_map();
+  const ClusterMap::Node* const self = map->Find(cluster_.self().id);
+  return self == nullptr ? 0 : self->number;
+}
+
 std::vector<std::string> Routes::NodesOf(ShardId shard) const {
   std::vector<std::string> nodes;
   for (const raft::ReplicaId member : ConfirmedMembers(*shared_map(), shard)) nodes.push_back(NodeNameOf(member));

@@ -109,6 +109,8 @@ class Routes {
   // The names of the nodes with replicas that gossip does not know: this node has not heard of them since it started.
   std::vector<std::string> UnknownNodes() const;
 
+  // This node's number in the map; 0 if it has none yet.
+  uint32_t OwnNumber() const;
   // The node of a replica, by name; "node 7" if its name is unknown.
   std::string NodeNameOf(raft::ReplicaId replica) const;
   // For people: which of the shard's copies lead, or why none does.

@@ -7,15 +7,20 @@
 
 namespace troupe {
 
-ReadQuorum ReadQuorum::Of(ShardId shard, const raft::Raft& leader) {
-  const raft::Configuration& members = leader.configuration();
-  ReadQuorum quorum{.shard = shard, .term = leader.term(), .needed = raft::Majority(members.voters.size())};
+ReadQuorum ReadQuorum::Of(ShardId shard, const raft::Raft& replica) {
+  const raft::Configuration& members = replica.configuration();
+  ReadQuorum quorum{.shard = shard, .term = replica.term(), .needed = raft::Majority(members.voters.size())};
   for (const raft::ReplicaId voter : members.voters) {
-    if (voter == leader.options().id) {
+    if (voter == replica.options().id) {
       --quorum.needed;
     } else {
       quorum.voters.push_back(voter);
     }
+  }
+  if (replica.role() == raft::Role::kLeader) {
+    quorum.commit = replica.commit();
+  } else {
+    quorum.leader = replica.leader();
   }
   return quorum;
 }
@@ -26,7 +31,7 @@ bool ReadRounds::PeerTerms::Agrees(const ReadQuorum& quorum, raft::ReplicaId vot
   return entry->second.term == quorum.term && entry->second.replica == voter;
 }
 
-std::optional<Future<void>> ReadRounds::Begin(ReadQuorum quorum) {
+std::optional<Future<raft::LogIndex>> ReadRounds::Begin(ReadQuorum quorum) {
   MutexLock lock(mutex_);
   absl::InlinedVector<PeerTerms*, 4> likely;
   for (const raft::ReplicaId voter : quorum.voters) {
@@ -36,8 +41,14 @@ std::optional<Future<void>> ReadRounds::Begin(ReadQuorum quorum) {
   }
   if (likely.size() < quorum.needed) return std::nullopt;
   std::sort(likely.begin(), likely.end(), [](auto* a, auto* b) { return a->round_trip < b->round_trip; });
+  if (quorum.leader != raft::kNobody) {
+    // A follower needs its leader's response, even if other peers are faster.
+    const auto leader = std::ranges::find(likely, &peers_[NodeOf(quorum.leader)]);
+    if (leader == likely.end()) return std::nullopt;
+    std::rotate(likely.begin(), leader, leader + 1);
+  }
   for (size_t i = 0; i < quorum.needed; ++i) likely[i]->demand = Demand::kNow;
-  auto [confirmed, reply] = MakeFuture<void>();
+  auto [confirmed, reply] = MakeFuture<raft::LogIndex>();
   rounds_.push_back({std::move(quorum), last_number_, std::move(reply)});
   return std::move(confirmed);
 }
@@ -54,7 +65,9 @@ std::vector<std::pair<uint32_t, TermRequest>> ReadRounds::TakeRequests(Instant n
     peer.demand = Demand::kNone;
     peer.last_sent = now;
     peer.in_flight.push_back({++last_number_, now});
-    requests.emplace_back(node, TermRequest{last_number_, peer.version});
+    const bool wants_commits =
+        std::ranges::any_of(rounds_, [to = node](const OpenRound& round) { return NodeOf(round.quorum.leader) == to; });
+    requests.emplace_back(node, TermRequest{last_number_, peer.version, wants_commits});
   }
   return requests;
 }
@@ -74,6 +87,7 @@ void ReadRounds::Record(TermResponse response, Instant now) {
     } else if (response.version != peer.version) {
       return;
     }
+    peer.commits = std::move(response.commits);
     peer.version = response.version;
     peer.answered = response.number;
     peer.round_trip = now - request->at;
@@ -103,30 +117,41 @@ bool ReadRounds::idle() const {
   return rounds_.empty();
 }
 
+std::optional<absl::StatusOr<raft::LogIndex>> ReadRounds::Decide(const OpenRound& round) const {
+  const ReadQuorum& quorum = round.quorum;
+  size_t confirmed = 0, expected = 0;
+  for (const raft::ReplicaId voter : quorum.voters) {
+    const PeerTerms& peer = peers_.at(NodeOf(voter));
+    if (!peer.Agrees(quorum, voter)) continue;
+    if (peer.answered > round.begun_after) {
+      ++confirmed;
+    } else if (peer.responsive()) {
+      ++expected;
+    }
+  }
+  if (confirmed + expected < quorum.needed) return absl::UnavailableError("no quorum has confirmed the term");
+  if (confirmed < quorum.needed) return std::nullopt;
+  if (quorum.leader == raft::kNobody) return quorum.commit;
+
+  const PeerTerms& leader = peers_.at(NodeOf(quorum.leader));
+  const bool has_responded = leader.answered > round.begun_after;
+  if (!has_responded && leader.responsive()) return std::nullopt;
+  if (!has_responded || !leader.Agrees(quorum, quorum.leader) || !leader.commits.contains(quorum.shard)) {
+    return absl::UnavailableError("the leader has given no read index");
+  }
+  return leader.commits.at(quorum.shard);
+}
+
 void ReadRounds::Settle() {
   ReleasableMutexLock lock(mutex_);
-  std::vector<std::pair<Reply<void>, bool>> decided;
+  std::vector<std::pair<Reply<raft::LogIndex>, absl::StatusOr<raft::LogIndex>>> decided;
   decided.reserve(rounds_.size());
   for (OpenRound& round : rounds_) {
-    size_t confirmed = 0, expected = 0;
-    for (const raft::ReplicaId voter : round.quorum.voters) {
-      const PeerTerms& peer = peers_.at(NodeOf(voter));
-      if (!peer.Agrees(round.quorum, voter)) continue;
-      if (peer.answered > round.begun_after) {
-        ++confirmed;
-      } else if (peer.responsive()) {
-        ++expected;
-      }
-    }
-    const bool succeeded = confirmed >= round.quorum.needed;
-    if (succeeded || confirmed + expected < round.quorum.needed)
-      decided.emplace_back(std::move(round.reply), succeeded);
+    if (auto outcome = Decide(round)) decided.emplace_back(std::move(round.reply), *std::move(outcome));
   }
   std::erase_if(rounds_, [](const OpenRound& round) { return !round.reply.asked(); });
   lock.Unlock();
-  for (auto& [reply, succeeded] : decided) {
-    reply(succeeded ? absl::OkStatus() : absl::UnavailableError("no quorum has confirmed the term"));
-  }
+  for (auto& [reply, outcome] : decided) reply(std::move(outcome));
 }
 
 }  // namespace troupe

@@ -1,12 +1,15 @@
-// ReadIndex with one round trip for all shards that a node leads. It is a pure state machine; term_exchange.h drives
-// it.
+// ReadIndex with one round trip for all shards of a node. It is a pure state machine; term_exchange.h drives it.
 //
 // The node sends numbered requests to its peers, whose network threads respond with their term tables (term_table.h).
 // A round is confirmed when a quorum of the shard's voters has reported the leader's term, each in response to a
 // request that was sent after the round began. No later leader can have been elected before then.
 //
+// A follower can run a round too. Its quorum must include the leader, whose response also has the commit index. That is
+// the follower's read index. With three voters, the follower and the leader are a quorum by themselves.
+//
 // A round begins only if the last responses predict that it will succeed, and fails as soon as they no longer do. The
-// leader then uses Raft's own round. So time decides which way is taken, but never whether a read is confirmed.
+// leader then uses Raft's own round, and a follower leaves the read to the leader. So time decides which way is taken,
+// but never whether a read is confirmed.
 //
 // No follower takes a turn, and idle shards stay quiescent. Raft's round also serves after 50 ms, and below cluster
 // version 11.
@@ -30,18 +33,20 @@
 
 namespace troupe {
 
-// What a leader needs to hear.
+// What a replica needs to hear before it serves a read.
 struct ReadQuorum {
-  static ReadQuorum Of(ShardId shard, const raft::Raft& leader);
+  static ReadQuorum Of(ShardId shard, const raft::Raft& replica);
 
   ShardId shard = 0;
   raft::Term term;
-  absl::InlinedVector<raft::ReplicaId, 4> voters = {};  // other than the leader
+  absl::InlinedVector<raft::ReplicaId, 4> voters = {};  // other than the replica itself
   size_t needed = 0;                                    // so many of them
+  raft::ReplicaId leader = raft::kNobody;  // in a follower's round, the one of them that gives the read index
+  raft::LogIndex commit = {};              // in a leader's round, the read index
 };
 
 //   Threads: any.
-//   Limits:  each round holds at least one read, and replicas limit those.
+//   Limits:  each round holds at least one read, and replicas and the router limit those.
 class ReadRounds {
  public:
   // A peer that takes longer is not relied on until it responds in time again.
@@ -54,8 +59,8 @@ class ReadRounds {
 
   explicit ReadRounds(uint64_t seed) : last_number_(FirstNumberOfRun(seed)) {}
 
-  // The future is OK once the round is confirmed. Returns nothing if the round would not succeed.
-  std::optional<Future<void>> Begin(ReadQuorum quorum);
+  // The future has the read index once the round is confirmed. Returns nothing if the round would not succeed.
+  std::optional<Future<raft::LogIndex>> Begin(ReadQuorum quorum);
   // The requests to send now, with the numbers of their nodes. Call it after each of the other methods, or a batch.
   std::vector<std::pair<uint32_t, TermRequest>> TakeRequests(Instant now);
   void OnResponse(TermResponse response, Instant now);
@@ -72,8 +77,9 @@ class ReadRounds {
   };
   struct PeerTerms {
     ReplicaTerms terms;
+    CommitIndexes commits;
     uint64_t version = 0;
-    uint64_t answered = 0;  // the request that `terms` responds to
+    uint64_t answered = 0;  // the request that `terms` and `commits` respond to
     Duration round_trip = absl::InfiniteDuration();
     std::deque<SentRequest> in_flight;
     Instant last_sent;
@@ -85,10 +91,12 @@ class ReadRounds {
   struct OpenRound {
     ReadQuorum quorum;
     uint64_t begun_after = 0;  // this request
-    Reply<void> reply;
+    Reply<raft::LogIndex> reply;
   };
 
   void Record(TermResponse response, Instant now);
+  // The read index or the failure of a round; nothing while it must wait.
+  std::optional<absl::StatusOr<raft::LogIndex>> Decide(const OpenRound& round) const TROUPE_REQUIRES(mutex_);
   // Answers the rounds that have succeeded or failed.
   void Settle();
 

@@ -32,13 +32,16 @@ class ReadRoundsTest : public testing::Test {
   }
 
   static ReplicaTerm Entry(uint32_t node, raft::Term term = kTerm) { return {OnNode(node), term}; }
-  const Result& Begin(ShardId shard = kShard) {
+  const Result& Begin(ShardId shard = kShard, raft::ReplicaId leader = raft::kNobody) {
     Result& result = results_.emplace_back(Result::kRefused);
-    auto round = rounds_->Begin({.shard = shard, .term = kTerm, .voters = {OnNode(2), OnNode(3)}, .needed = 1});
+    auto round = rounds_->Begin(
+        {.shard = shard, .term = kTerm, .voters = {OnNode(2), OnNode(3)}, .needed = 1, .leader = leader});
     if (!round.has_value()) return result;
     result = Result::kWaiting;
-    std::move(*round).Then(
-        [&result](const absl::Status& s) { result = s.ok() ? Result::kConfirmed : Result::kFailed; });
+    std::move(*round).Then([this, &result](const absl::StatusOr<raft::LogIndex>& index) {
+      result = index.ok() ? Result::kConfirmed : Result::kFailed;
+      read_index_ = index.value_or(raft::LogIndex());
+    });
     return result;
   }
   Requests Send(Duration after = ReadRounds::kBackupPeriod) {
@@ -69,6 +72,7 @@ class ReadRoundsTest : public testing::Test {
   }
 
   Instant now_ = Instant::FromNanos(1) + absl::Seconds(100);
+  raft::LogIndex read_index_;  // that of the last round that has ended
   std::deque<Result> results_;
   std::map<uint32_t, TermTable> tables_;
   std::optional<ReadRounds> rounds_{1 << 10};
@@ -199,6 +203,54 @@ TEST_F(ReadRoundsTest, APeerHasALimitedNumberOfRequestsInFlight) {
   EXPECT_EQ(read, Result::kConfirmed);
 }
 
+TEST_F(ReadRoundsTest, AFollowerAsksItsLeaderEvenIfAnotherPeerIsFaster) {
+  LearnTables();
+  tables_.at(3).SetCommit(kShard, raft::LogIndex(40));
+  const Result& read = Begin(kShard, /*leader=*/OnNode(3));
+  const Requests to_leader = Send(absl::ZeroDuration());
+  EXPECT_THAT(to_leader, ElementsAre(Key(3u)));
+  Exchange();
+  EXPECT_EQ(read, Result::kWaiting) << "the other follower completes a quorum, but has no read index";
+  Deliver(Respond(to_leader));
+  EXPECT_EQ(read, Result::kConfirmed);
+  EXPECT_EQ(read_index_, raft::LogIndex(40));
+}
+
+TEST_F(ReadRoundsTest, AFollowerDoesNotUseACommitIndexFromBeforeItsRound) {
+  LearnTables();
+  tables_.at(3).SetCommit(kShard, raft::LogIndex(40));
+  Begin(kShard, /*leader=*/OnNode(3));
+  const std::vector<TermResponse> delayed = Respond(Send());
+  tables_.at(3).SetCommit(kShard, raft::LogIndex(41));
+  const Result& late = Begin(kShard, /*leader=*/OnNode(3));
+  Deliver(delayed);
+  Exchange();
+  EXPECT_EQ(late, Result::kConfirmed);
+  EXPECT_EQ(read_index_, raft::LogIndex(41));
+}
+
+TEST_F(ReadRoundsTest, AFollowersRoundFailsIfItsLeaderGivesNoIndexOfThisTerm) {
+  LearnTables();
+  const Result& without_index = Begin(kShard, /*leader=*/OnNode(3));
+  Exchange();
+  EXPECT_EQ(without_index, Result::kFailed);
+
+  tables_.at(3).Set(kShard, Entry(3, kTerm + 2));
+  tables_.at(3).SetCommit(kShard, raft::LogIndex(40));
+  const Result& of_another_term = Begin(kShard, /*leader=*/OnNode(3));
+  Exchange();
+  EXPECT_EQ(of_another_term, Result::kFailed);
+  EXPECT_EQ(Begin(kShard, /*leader=*/OnNode(3)), Result::kRefused);
+}
+
+TEST_F(ReadRoundsTest, AFollowersRoundFailsIfItsLeaderIsSilent) {
+  LearnTables();
+  const Result& read = Begin(kShard, /*leader=*/OnNode(3));
+  Deliver({Respond(Send()).front()});
+  rounds_->Tick(now_ + 2 * ReadRounds::kMaxRoundTrip);
+  EXPECT_EQ(read, Result::kFailed);
+}
+
 TEST(ReadQuorumTest, OnlyVotersCount) {
   const raft::Configuration members{.voters = {OnNode(1), OnNode(2), OnNode(3)}, .learners = {OnNode(4)}};
   const ReadQuorum quorum =
@@ -213,7 +265,7 @@ class SharedRoundTest : public ReplicaPartsTest {
  protected:
   std::optional<ReadQueue::SharedRound> Read() {
     queue_.Add(ReadKey{"k"}, caller_.reply());
-    return queue_.RequestReadIndex(raft_, [](const ReadQuorum&) { return MakeFuture<void>().first; });
+    return queue_.RequestReadIndex(raft_, [](const ReadQuorum&) { return MakeFuture<raft::LogIndex>().first; });
   }
 
   ReadQueue queue_{kId};
@@ -267,6 +319,18 @@ TEST(TermTableTest, AReplicaSendsNothingOfATermAboveItsEntry) {
   cluster.replica(third).Stop();
   cluster.simulator().RunFor(kTick);
   EXPECT_TRUE(entries(third).empty());
+}
+
+// Otherwise one follower could list a write that a later listing on another follower lacks.
+TEST(TermTableTest, ALeaderPublishesACommitIndexBeforeItSendsIt) {
+  ReplicaCluster cluster(/*voters=*/3, /*seed=*/1);
+  const int leader = cluster.Leader();
+  const auto commits = [&](int node) { return cluster.terms(node).Respond({.wants_commits = true}).commits; };
+  const raft::LogIndex before = commits(leader).at(kShard);
+  cluster.on_send = [&](const raft::Message& message) { EXPECT_GE(commits(leader).at(kShard), message.commit); };
+  for (const char* value : {"1", "2", "3"}) ASSERT_TRUE(cluster.Set("k", value).ok());
+  EXPECT_EQ(commits(leader).at(kShard), before + 3);
+  EXPECT_TRUE(commits(leader % 3 + 1).empty());
 }
 
 TEST(TermTableTest, AFailedReplicaHasNoEntry) {

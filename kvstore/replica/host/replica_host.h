@@ -84,10 +84,11 @@ struct ConfirmRead {
   std::optional<KeyBounds> bounds = std::nullopt;
   SystemKind kind = SystemKind::kNone;
 };
-// The same for a caller that reads while the leadership is being confirmed.
+// The same for a caller that reads while the leadership is being confirmed. A follower answers this too, once it has
+// applied its leader's commit index. It refuses instead of waiting for entries or locks.
 struct TentativeRead {
   ConfirmedState state;
-  Future<void> confirmed;  // what was read must be discarded unless this is OK
+  Future<raft::LogIndex> confirmed;  // what was read must be discarded unless this is OK
 };
 struct BeginTentativeRead {
   using Result = TentativeRead;
@@ -129,7 +130,7 @@ struct MapFacts {
 };
 
 // As ReadRounds::Begin.
-using BeginReadRound = std::function<std::optional<Future<void>>(ReadQuorum)>;
+using BeginReadRound = std::function<std::optional<Future<raft::LogIndex>>(ReadQuorum)>;
 
 // The surroundings of the copies of a node.
 struct ReplicaHost {

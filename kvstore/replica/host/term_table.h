@@ -1,4 +1,5 @@
-// The Raft term of each replica of a node. Leaders on other nodes read it to confirm their reads (read_rounds.h).
+// The Raft term of each replica of a node, and the commit index of each leader. Replicas on other nodes read them to
+// confirm their reads (read_rounds.h).
 #ifndef TROUPE_KVSTORE_REPLICA_HOST_TERM_TABLE_H_
 #define TROUPE_KVSTORE_REPLICA_HOST_TERM_TABLE_H_
 
@@ -19,15 +20,18 @@ struct ReplicaTerm {
   bool operator==(const ReplicaTerm&) const = default;
 };
 using ReplicaTerms = absl::btree_map<ShardId, ReplicaTerm>;
+using CommitIndexes = absl::btree_map<ShardId, raft::LogIndex>;
 
 struct TermRequest {
   uint64_t number = 0;
   uint64_t known_version = 0;  // that of the sender's table; 0 if it has none
+  bool wants_commits = false;
 };
 struct TermResponse {
   uint64_t number = 0;  // the request's
   uint64_t version = 0;
   std::optional<ReplicaTerms> terms = std::nullopt;  // left out if the request named this version
+  CommitIndexes commits = {};  // if the request wants them; they change too often to be part of the version
 };
 
 // Where a counter begins in a run of a node, so that two runs use different values. `seed` is random.
@@ -40,11 +44,15 @@ class TermTable {
 
   // A replica must replace or remove its entry before it sends or stores anything of a higher term.
   void Set(ShardId shard, const std::optional<ReplicaTerm>& entry);
+  // For a leader that has an entry, and has committed in its term. It must call this before it applies up to the index,
+  // or tells a follower of it. Set removes the index.
+  void SetCommit(ShardId shard, raft::LogIndex commit);
   TermResponse Respond(const TermRequest& request);
 
  private:
   Mutex mutex_;
   ReplicaTerms terms_ TROUPE_GUARDED_BY(mutex_);
+  CommitIndexes commits_ TROUPE_GUARDED_BY(mutex_);
   uint64_t version_ TROUPE_GUARDED_BY(mutex_);
 };
 

@@ -139,11 +139,16 @@ std::string EncodeTermFrame(const std::string& cluster_id, const TermMessage& me
   if (const auto* const request = std::get_if<TermRequest>(&message)) {
     frame.set_number(request->number);
     frame.set_version(request->known_version);
+    frame.set_wants_commits(request->wants_commits);
   } else {
     const TermResponse& response = std::get<TermResponse>(message);
     frame.set_response(true);
     frame.set_number(response.number);
     frame.set_version(response.version);
+    for (const auto& [shard, commit] : response.commits) {
+      frame.add_led_shards(shard);
+      frame.add_commits(commit.value());
+    }
     if (response.terms.has_value()) {
       internal::v1::TermFrame::Table& table = *frame.mutable_table();
       for (const auto& [shard, entry] : *response.terms) {
@@ -161,8 +166,15 @@ std::string EncodeTermFrame(const std::string& cluster_id, const TermMessage& me
 absl::StatusOr<TermMessage> DecodeTermFrame(const std::string& cluster_id, std::string_view bytes) {
   internal::v1::TermFrame frame;
   if (absl::Status parsed = ParseFrame(kTermFrame, cluster_id, bytes, frame); !parsed.ok()) return parsed;
-  if (!frame.response()) return TermRequest{frame.number(), frame.version()};
+  if (!frame.response()) return TermRequest{frame.number(), frame.version(), frame.wants_commits()};
   TermResponse response{frame.number(), frame.version()};
+  if (frame.commits_size() != frame.led_shards_size()) {
+    return absl::InvalidArgumentError("commit indexes whose lists differ in length");
+  }
+  for (int i = 0; i < frame.led_shards_size(); ++i) {
+    if (frame.led_shards(i) > std::numeric_limits<ShardId>::max()) return absl::InvalidArgumentError("no such shard");
+    response.commits[static_cast<ShardId>(frame.led_shards(i))] = raft::LogIndex(frame.commits(i));
+  }
   if (!frame.has_table()) return response;
   const internal::v1::TermFrame::Table& table = frame.table();
   if (table.replicas_size() != table.shards_size() || table.terms_size() != table.shards_size()) {

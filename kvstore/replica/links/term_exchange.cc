@@ -13,9 +13,9 @@ namespace troupe {
 
 void TermExchange::SetClusterVersion(uint32_t version) { enabled_ = version >= kTransactionsVersion; }
 
-std::optional<Future<void>> TermExchange::Begin(ReadQuorum quorum) {
+std::optional<Future<raft::LogIndex>> TermExchange::Begin(ReadQuorum quorum) {
   if (!enabled_) return std::nullopt;
-  std::optional<Future<void>> confirmed = rounds_.Begin(std::move(quorum));
+  std::optional<Future<raft::LogIndex>> confirmed = rounds_.Begin(std::move(quorum));
   cluster_.system().executor().AtEndOfTurn(shared_from_this());
   return confirmed;
 }

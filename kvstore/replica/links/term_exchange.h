@@ -34,7 +34,7 @@ class TermExchange final : public EndOfTurnHook, public std::enable_shared_from_
   void SetClusterVersion(uint32_t version);
 
   // As ReadRounds::Begin. The rounds of a worker's batch share their requests.
-  std::optional<Future<void>> Begin(ReadQuorum quorum);
+  std::optional<Future<raft::LogIndex>> Begin(ReadQuorum quorum);
   void OnFrame(const std::string& peer, std::string_view frame);
   void OnLost(uint32_t node);
   void EndOfTurn() override;

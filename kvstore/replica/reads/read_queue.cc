@@ -73,7 +73,7 @@ std::optional<ReadQueue::SharedRound> ReadQueue::RequestReadIndex(raft::Raft& ra
     return std::nullopt;
   }
   waiting_.last_proposed = raft.log().last_index();
-  if (std::optional<Future<void>> confirmed = BeginSharedRound(raft, begin_shared)) {
+  if (std::optional<Future<raft::LogIndex>> confirmed = BeginSharedRound(raft, begin_shared)) {
     shared_rounds_[++last_round_] = {raft.term(), raft.commit(), std::exchange(waiting_, {})};
     return SharedRound{last_round_, *std::move(confirmed)};
   }
@@ -81,7 +81,8 @@ std::optional<ReadQueue::SharedRound> ReadQueue::RequestReadIndex(raft::Raft& ra
   return std::nullopt;
 }
 
-std::optional<Future<void>> ReadQueue::BeginSharedRound(const raft::Raft& leader, const BeginReadRound& begin) const {
+std::optional<Future<raft::LogIndex>> ReadQueue::BeginSharedRound(const raft::Raft& leader,
+                                                                  const BeginReadRound& begin) const {
   // Until an entry of this term is committed, the commit index may be too low, and Raft refuses too.
   if (begin == nullptr || leader.log().TermAt(leader.commit()) != leader.term()) return std::nullopt;
   ReadQuorum quorum = ReadQuorum::Of(shard_, leader);

@@ -58,13 +58,13 @@ class ReadQueue {
 
   struct SharedRound {
     uint64_t id;
-    Future<void> confirmed;  // the caller passes its outcome to OnSharedRound
+    Future<raft::LogIndex> confirmed;  // the caller passes its outcome to OnSharedRound
   };
   // A leader starts a round for the waiting reads. A follower rejects them. While no leader is known, they keep
   // waiting.
   std::optional<SharedRound> RequestReadIndex(raft::Raft& raft, const BeginReadRound& begin_shared = nullptr);
   // Begins a shared round if it can. The read index is the leader's present commit index.
-  std::optional<Future<void>> BeginSharedRound(const raft::Raft& leader, const BeginReadRound& begin) const;
+  std::optional<Future<raft::LogIndex>> BeginSharedRound(const raft::Raft& leader, const BeginReadRound& begin) const;
   // These two take note of rounds that were confirmed or have failed.
   void OnReady(const raft::Ready& ready);
   void OnSharedRound(uint64_t id, bool confirmed, const raft::Raft& raft);

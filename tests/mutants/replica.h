@@ -22,7 +22,7 @@ enum class ReplicaMutant {
   // schedule_test tries all of the above. The rest need replica moves.
   kAcceptsStaleTarget,      // a target with a lower epoch is proposed and applied
   kRemovesBeforePromoting,  // a live voter is removed before its replacement can vote
-  // Read rounds. planted_bugs_main.cc tries these, and those of the next group.
+  // Read rounds. planted_bugs_main.cc tries these, and those of the next groups.
   kPublishesTermAfterSending,
   kReadJoinsSentRequest,
   kLostResponseDropsChange,
@@ -30,6 +30,9 @@ enum class ReplicaMutant {
   kOtherReplicaConfirmsRead,
   kLearnerConfirmsRead,
   kMissingTermConfirmsRead,
+  // Listings on followers.
+  kListingSkipsReadIndex,
+  kListingIgnoresLocks,
   // Transactions across shards.
   kCommitIgnoresFence,
   kReadsDecisionBeforeFence,

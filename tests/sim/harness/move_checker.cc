@@ -13,17 +13,17 @@ const MemoryState* AppliedState(const MemoryDisk& disk, const StoredLog& log) {
   return state == states.end() || !state->second.applied.has_value() ? nullptr : &state->second;
 }
 
-const raft::Configuration& LastConfiguration(const StoredLog& log) {
-  const auto is_change = [](const raft::EntryPtr& entry) { return entry->kind == raft::EntryKind::kConfiguration; };
-  const auto last = std::find_if(log.entries.rbegin(), log.entries.rend(), is_change);
-  return last == log.entries.rend() ? log.copy.start.configuration : (**last).configuration;
-}
-
 bool HasMember(const raft::Configuration& members, raft::ReplicaId id) {
   return members.IsVoter(id) || members.IsLearner(id);
 }
 
 }  // namespace
+
+const raft::Configuration& LastConfiguration(const StoredLog& log) {
+  const auto is_change = [](const raft::EntryPtr& entry) { return entry->kind == raft::EntryKind::kConfiguration; };
+  const auto last = std::find_if(log.entries.rbegin(), log.entries.rend(), is_change);
+  return last == log.entries.rend() ? log.copy.start.configuration : (**last).configuration;
+}
 
 std::vector<std::string> MoveChecker::Look(const DisksByNode& disks) {
   for (auto& [shard, configurations] : logged_) configurations.clear();

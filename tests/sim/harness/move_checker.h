@@ -21,6 +21,9 @@
 
 namespace troupe::sim {
 
+// The members that are in force in this log, whether or not their entry is committed.
+const raft::Configuration& LastConfiguration(const StoredLog& log);
+
 using DisksByNode = std::map<std::string, const MemoryDisk*>;
 
 class MoveChecker {

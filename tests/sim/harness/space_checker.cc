@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 
@@ -14,6 +15,8 @@ namespace {
 constexpr Duration kTimeToMeasure = absl::Seconds(2);
 constexpr Duration kTimeToTrim = absl::Seconds(8);
 constexpr Duration kTimeToTransfer = absl::Seconds(5);
+// A node that was restarted at once is still missing until its peers have heard from it.
+constexpr Duration kTimeToStart = absl::Milliseconds(200);
 
 // A sealed split always finishes, if need be in the reserve.
 bool HasSealedState(const MemoryDisk& disk) {
@@ -30,12 +33,23 @@ void SpaceChecker::Look() {
   }
   const Instant now = machines_.simulator().Now();
   for (auto& [name, node] : nodes_) {
-    const bool restarted = std::exchange(node.run, machines_.runs(name)) != machines_.runs(name);
-    if (restarted) node.run_began = now;
+    if (std::exchange(node.run, machines_.runs(name)) != machines_.runs(name)) node.run_began = now;
     if (std::exchange(node.changes, node.disk->states->changes()) != node.disk->states->changes()) LookAt(name, node);
     if (node.is_exhausted) exhaustion_ = now;
-    if (node.is_exhausted || restarted || !machines_.up(name)) outage_ = now;
   }
+  if (now >= next_look_at_quorums_) LookAtQuorums();
+}
+
+void SpaceChecker::LookAtQuorums() {
+  const Instant now = machines_.simulator().Now();
+  next_look_at_quorums_ = now + absl::Milliseconds(100);
+  std::map<std::string, const MemoryDisk*> disks;
+  std::set<std::string> unavailable;
+  for (const auto& [name, node] : nodes_) {
+    disks[name] = node.disk;
+    if (!machines_.up(name) || now - node.run_began < kTimeToStart || node.is_exhausted) unavailable.insert(name);
+  }
+  quorums_.Look(disks, unavailable, now);
 }
 
 void SpaceChecker::LookAt(const std::string& name, Node& node) {
@@ -46,14 +60,14 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
 
   const Instant now = machines_.simulator().Now();
   const std::map<StateId, StateSize> before = std::exchange(node.sizes, {});
-  bool background_grew = false;
+  std::vector<StateId> grown_in_background;
   bool history_grew = false;
   int64_t history = 0;
   for (const auto& [state, content] : node.disk->states->now().states) {
     const StateSize size = node.sizes[state] = content.Size();
     const StateSize was = before.contains(state) ? before.at(state) : StateSize();
     if (!of_replicas.contains(state)) {
-      background_grew |= size.bytes > was.bytes;
+      if (size.bytes > was.bytes) grown_in_background.push_back(state);
       continue;
     }
     if (size.bytes > was.bytes) node.recent.push_back({now, size.bytes - was.bytes});
@@ -73,7 +87,8 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
   if (!finding_.empty() || !machines_.up(name)) return;
   const int64_t spare = SpareBytes(name);
   const int64_t measured_spare = spare + written_within(kTimeToMeasure);
-  if (background_grew && measured_spare < 0 && !MayUseReserve(name, measured_spare)) {
+  const auto may_use_reserve = [&](StateId state) { return MayUseReserve(name, state, measured_spare); };
+  if (measured_spare < 0 && !std::ranges::all_of(grown_in_background, may_use_reserve)) {
     finding_ = absl::StrCat("background: ", name, " is ", -spare, " bytes into its reserve");
   }
   // A crash brings back history that was trimmed, and the node has to apply its log again to get to the trim.
@@ -86,11 +101,15 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
   }
 }
 
-// A shard cannot commit without this node while one of the others cannot write.
-bool SpaceChecker::MayUseReserve(const std::string& name, int64_t spare) const {
-  const auto last_quarter = -static_cast<int64_t>(machines_.disk_reserve.bytes / 4 * 3);
-  const bool quorum_was_short = machines_.simulator().Now() - outage_ < kTimeToTransfer;
-  return HasSealedState(*nodes_.at(name).disk) || (quorum_was_short && spare >= last_quarter);
+// A transfer may use three quarters of the reserve if its shard cannot commit without this node.
+bool SpaceChecker::MayUseReserve(const std::string& name, StateId state, int64_t spare) const {
+  const MemoryDisk& disk = *nodes_.at(name).disk;
+  if (HasSealedState(disk)) return true;
+  if (spare < -static_cast<int64_t>(machines_.disk_reserve.bytes / 4 * 3)) return false;
+  const Instant since = machines_.simulator().Now() + -kTimeToTransfer;
+  return std::ranges::any_of(disk.logs->now().unfinished, [&](const auto& transfer) {
+    return transfer.second == state && quorums_.WasNeeded(name, transfer.first, since);
+  });
 }
 
 int64_t SpaceChecker::SpareBytes(const std::string& node) const {

@@ -16,6 +16,7 @@
 #include "actor/base/time.h"
 #include "kvstore/storage/memory/memory_disk.h"
 #include "server/testing/sim_machines.h"
+#include "tests/sim/harness/quorum_tracker.h"
 
 namespace troupe::sim {
 
@@ -48,13 +49,15 @@ class SpaceChecker {
     std::deque<Growth> recent;
   };
 
-  bool MayUseReserve(const std::string& name, int64_t spare) const;
+  bool MayUseReserve(const std::string& name, StateId state, int64_t spare) const;
   void LookAt(const std::string& name, Node& node);
+  void LookAtQuorums();
 
   SimMachines& machines_;
   std::map<std::string, Node> nodes_;
-  Instant outage_ = Instant() + -absl::Hours(1);  // when a node was last down or exhausted
-  Instant exhaustion_ = outage_;                  // when a node was last exhausted
+  Instant exhaustion_ = Instant() + -absl::Hours(1);  // when a node was last exhausted
+  QuorumTracker quorums_;
+  Instant next_look_at_quorums_;
   std::string finding_;
 };
 

@@ -23,10 +23,14 @@ bool CatchUpGate::Admits(const raft::Raft& raft, const raft::Message& message, I
   if (catches_up) {
     for (const raft::EntryPtr& entry : message.entries) bytes += entry->bytes();
   }
-  // If the others reject writes too, then the shard needs this replica for the deletes that free their space.
-  if (catches_up && !host_.disk.space->AdmitCatchUp(bytes) && OthersAcceptWrites(raft, now)) return Pause(now);
+  if (catches_up && !host_.disk.space->AdmitCatchUp(bytes) && !MayUseReserve(raft, now)) return Pause(now);
   paused_since_.reset();
   return true;
+}
+
+// If the others reject writes too, then the shard needs this replica for the deletes that free their space.
+bool CatchUpGate::MayUseReserve(const raft::Raft& raft, Instant now) const {
+  return host_.beats != nullptr && host_.beats->KnowsLiveNodes(now) && !OthersAcceptWrites(raft, now);
 }
 
 bool CatchUpGate::Pause(Instant now) {

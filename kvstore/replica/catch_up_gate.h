@@ -43,6 +43,7 @@ class CatchUpGate {
 
  private:
   // Returns false, as Admits does for the message that it drops.
+  bool MayUseReserve(const raft::Raft& raft, Instant now) const;
   bool Pause(Instant now);
   Duration MaxPause() const;
 

@@ -33,6 +33,8 @@ DiskRoom MeasureDisk(const Disk& disk, const std::function<DiskRoom()>& look_at_
 bool IsNeededForQuorum(const ClusterMap& map, ShardId shard, uint32_t self, const Beats& beats, Instant now) {
   const ClusterMap::Group* const group = map.GroupFor(shard);
   if (group == nullptr || std::ranges::count(group->members, self, NodeOf) == 0) return false;
+  // A node that has just returned would take all others for down, and fill its reserve with the first snapshot.
+  if (!beats.KnowsLiveNodes(now)) return false;
   const auto others = std::ranges::count_if(group->members, [&](raft::ReplicaId voter) {
     return beats.Heard(NodeOf(voter), now) && beats.DiskOf(NodeOf(voter), now).room < DiskRoom::kNone;
   });

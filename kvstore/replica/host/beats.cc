@@ -117,6 +117,7 @@ Beats::Leaders Beats::Take(const std::string& cluster_id, std::string_view bytes
     SetRows(node, RowsOf(beat));  // whoever is woken by this has rested until the beat before
   }
   node.heard = now;
+  if (!first_heartbeat_.has_value()) first_heartbeat_ = now;
   if (!clock_->HasJustWoken(now)) node.sure = now;
   node.silent = false;
   Leaders leaders;
@@ -290,6 +291,13 @@ bool Beats::Heard(uint32_t node, Instant now) const {
   MutexLock lock(mutex_);
   const auto found = nodes_.find(node);
   return found != nodes_.end() && now - found->second.heard <= kFresh && !found->second.workers_hung;
+}
+
+bool Beats::KnowsLiveNodes(Instant now) const {
+  // The other nodes learn of a restart by gossip, so their first heartbeats are further apart than later ones.
+  constexpr Duration kTimeToHearAll = absl::Seconds(2);
+  MutexLock lock(mutex_);
+  return first_heartbeat_.has_value() && now - *first_heartbeat_ >= kTimeToHearAll;
 }
 
 std::optional<Beats::Row> Beats::RowOf(uint32_t node, ShardId shard, Instant now) const {

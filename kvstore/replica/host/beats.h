@@ -142,6 +142,8 @@ class Beats {
   void Lost(uint32_t node);
   // Whether the node was heard of late, and its worker threads run.
   bool Heard(uint32_t node, Instant now) const;
+  // False for a moment after this node's start, when the heartbeats of some live nodes may not have arrived yet.
+  bool KnowsLiveNodes(Instant now) const;
   // What the node said of the shard in its last beat, if it was heard of late.
   std::optional<Row> RowOf(uint32_t node, ShardId shard, Instant now) const;
 
@@ -177,6 +179,7 @@ class Beats {
   mutable Mutex mutex_;
   absl::btree_map<ShardId, std::pair<Row, Instant>> own_ TROUPE_GUARDED_BY(mutex_);  // with the time of the last touch
   std::map<uint32_t, Node> nodes_ TROUPE_GUARDED_BY(mutex_);
+  std::optional<Instant> first_heartbeat_ TROUPE_GUARDED_BY(mutex_);  // when one first arrived, from any node
   DiskNews own_disk_ TROUPE_GUARDED_BY(mutex_);
   std::string own_encoded_space_ TROUPE_GUARDED_BY(mutex_);
   std::shared_ptr<const NodeSpace> own_space_ TROUPE_GUARDED_BY(mutex_);

@@ -296,6 +296,22 @@ TEST_F(FiniteDisksTest, AReplicaThatTheQuorumNeedsMayUseTheReserve) {
   EXPECT_TRUE(Eventually([&] { return Write(0, 0, /*deletes=*/true).ok(); }));
 }
 
+TEST_F(FiniteDisksTest, AReturningNodeKeepsItsReserveWhileTheOthersAreAQuorum) {
+  ASSERT_TRUE(Form({900, 900, 900}));
+  cluster.Kill("n3");
+  for (ShardId shard = 0; shard < kFoundingShards; ++shard) ASSERT_TRUE(Fill(shard, 14));
+  Resize("n3", 4);
+  // The order in which the first heartbeats and Raft messages arrive differs from start to start.
+  for (int start = 0; start < 10; ++start) {
+    cluster.Start("n3");
+    ASSERT_FALSE(RunUntil(absl::Milliseconds(3010), [&] { return space.SpareBytes("n3") < 0; }));
+    cluster.Kill("n3");
+    RunFor(absl::Milliseconds(70) * start);
+  }
+  cluster.Start("n3");
+  ExpectStatus("waits for disk space: n3 needs");
+}
+
 TEST_F(FiniteDisksTest, ANodeThatMissedSplitsErasesTheParentsEarly) {
   StopANodeThatIsTight();
   ASSERT_TRUE(SetShards(6).ok());

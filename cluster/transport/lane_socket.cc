@@ -24,6 +24,14 @@ size_t SizeOf(std::string_view header) {
   return byte(0) | byte(1) << 8 | byte(2) << 16;
 }
 
+// Moves bytes from the front of `data` to `target`, and returns whether `target` now has `size` of them.
+bool FillUpTo(size_t size, std::string_view& data, std::string& target) {
+  const std::string_view taken = data.substr(0, size - target.size());
+  target.append(taken);
+  data.remove_prefix(taken.size());
+  return target.size() == size;
+}
+
 }  // namespace
 
 std::string SystemCause(int error) {
@@ -87,28 +95,20 @@ absl::Status LaneSocket::Receive(std::vector<char>& buffer, std::vector<LaneMess
   return Parse({buffer.data(), static_cast<size_t>(got)}, messages);
 }
 
+// A large message takes several reads. Its bytes go straight into the string that is delivered, so each is copied once.
 absl::Status LaneSocket::Parse(std::string_view data, std::vector<LaneMessage>& messages) {
-  std::string whole;
-  if (!rest_.empty()) {
-    rest_.append(data);
-    // The bytes of a large message gather in place.
-    const size_t size = rest_.size() < kHeaderBytes ? 0 : SizeOf(rest_);
-    if (size <= max_message_bytes_ && rest_.size() < kHeaderBytes + size) return absl::OkStatus();
-    whole = std::exchange(rest_, std::string());
-    data = whole;
-  }
-  while (data.size() >= kHeaderBytes) {
-    const size_t size = SizeOf(data);
-    const auto kind = static_cast<unsigned char>(data[3]);
+  while (FillUpTo(kHeaderBytes, data, header_)) {
+    const size_t size = SizeOf(header_);
+    const auto kind = static_cast<unsigned char>(header_[3]);
     if (size > max_message_bytes_) return absl::InvalidArgumentError("a frame above the limit");
     if (kind > static_cast<unsigned char>(LaneMessage::Kind::kWho)) {
       return absl::InvalidArgumentError("a message of an unknown kind");
     }
-    if (data.size() - kHeaderBytes < size) break;
-    messages.push_back({static_cast<LaneMessage::Kind>(kind), std::string(data.substr(kHeaderBytes, size))});
-    data.remove_prefix(kHeaderBytes + size);
+    body_.reserve(size);
+    if (!FillUpTo(size, data, body_)) break;
+    messages.push_back({static_cast<LaneMessage::Kind>(kind), std::exchange(body_, {})});
+    header_.clear();
   }
-  rest_.assign(data);
   return absl::OkStatus();
 }
 

@@ -80,8 +80,10 @@ class LaneSocket {
   const std::shared_ptr<TlsStream> tls_;
   size_t max_message_bytes_ = kMaxRaftFrameBytes;
   std::string out_;
-  size_t sent_ = 0;   // the bytes of out_ that have gone
-  std::string rest_;  // the beginning of a message that is not whole yet
+  size_t sent_ = 0;  // the bytes of out_ that have gone
+  // What has arrived of the next message.
+  std::string header_;
+  std::string body_;
 };
 
 }  // namespace troupe

@@ -193,6 +193,23 @@ TEST(TcpTransportJunkTest, AGreetingMayComeAByteAtATime) {
   EXPECT_TRUE(node.AwaitFrames(Lane::kBulk, 1));
 }
 
+TEST(LaneSocketTest, MessagesMayArriveInPiecesOfAnySize) {
+  using namespace std::string_view_literals;
+  constexpr std::string_view kBytes = "\3\0\0\0one\0\0\0\1\5\0\0\2three"sv;
+  for (size_t piece = 1; piece <= kBytes.size(); ++piece) {
+    LaneSocket socket(/*fd=*/-1);
+    std::vector<LaneMessage> messages;
+    for (size_t at = 0; at < kBytes.size(); at += piece) {
+      ASSERT_TRUE(socket.Parse(kBytes.substr(at, piece), messages).ok());
+    }
+    ASSERT_EQ(messages.size(), 3) << piece;
+    EXPECT_EQ(messages[0].bytes, "one");
+    EXPECT_EQ(messages[1].kind, Kind::kHello);
+    EXPECT_EQ(messages[1].bytes, "");
+    EXPECT_EQ(messages[2].bytes, "three");
+  }
+}
+
 TEST(TcpTransportLimitsTest, FramesAboveTheLimitAreRefusedAndThoseAtItArrive) {
   TestNode a, b;
   EXPECT_EQ(a.transport().Send(b.address(), Lane::kBulk, std::string(kMaxFrameBytes + 1, 'x')).status().code(),

@@ -156,6 +156,7 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     if (std::vector<RowKey> prefixes = DeletedPrefixes(*command); !prefixes.empty()) {
       if (!next.commands.empty()) break;
       next.reads.prefixes = std::move(prefixes);
+      next.deletes_ranges = true;
     }
     // So does a cleanup step. It also ends the batch, or later entries would find the rows that it deletes.
     if (std::ranges::any_of(command->operations, &LogOperation::CleansInheritance)) {
@@ -206,7 +207,7 @@ void ShardStateMachine::Evaluate() {
   AppliedPoint& reached = *batch.change.applied;
   AnsweredRequests::Entry entry;
   for (size_t& i = pending_->next_entry; i < batch.entries.size(); ++i) {
-    const LogCommand& command = pending_->commands[i];
+    LogCommand& command = pending_->commands[i];
     reached.clock = std::max(reached.clock, command.clock);
     locks_.SetClock(reached.clock);
     reached.scaled_limits |= command.scales_limits;
@@ -226,7 +227,7 @@ void ShardStateMachine::Evaluate() {
       }
     }
     for (auto& outcomes = batch.outcomes[i]; outcomes.size() < command.requests.size();) {
-      const WriteKeys& request = command.requests[outcomes.size()];
+      WriteKeys& request = command.requests[outcomes.size()];
       if (pending_->rewritten_bytes > kFullLoadBytes) return CutPart();
       Answer answer = AnswerRequest(request, entry);
       if (!answer.has_value()) return;
@@ -239,7 +240,7 @@ void ShardStateMachine::Evaluate() {
   pending_->evaluated = true;
 }
 
-ShardStateMachine::Answer ShardStateMachine::AnswerRequest(const WriteKeys& request, AnsweredRequests::Entry entry) {
+ShardStateMachine::Answer ShardStateMachine::AnswerRequest(WriteKeys& request, AnsweredRequests::Entry entry) {
   const bool is_lock = request.Is(TxnPart::Phase::kLock);
   if (request.part != nullptr && !is_lock) return EndAttempt(*request.part, entry);
   Answer answer(std::in_place);
@@ -248,9 +249,23 @@ ShardStateMachine::Answer ShardStateMachine::AnswerRequest(const WriteKeys& requ
   if (is_lock) return Lock(request);
   if (locks_.Blocks(request)) return OnlyProgress(TxnProgress::kBlocked);
   if (!LoadRewrittenValues(request)) return std::nullopt;
-  answer = EvaluateRequest(request);
+  answer = MayOverwrite(request) ? Overwrite(request) : EvaluateRequest(request);
   if (answer.has_value() && !IsReadOnly(request)) Remember(request.id, entry, *answer);
   return answer;
+}
+
+// The batch has read every key that one of its commands looks at. Only a range delete also finds keys that are new.
+bool ShardStateMachine::MayOverwrite(const WriteKeys& request) const {
+  return !pending_->deletes_ranges && IsBlindOverwrite(request, pending_->input.records);
+}
+
+std::vector<WriteOutcome> ShardStateMachine::Overwrite(WriteKeys& request) {
+  EntryBatch& batch = pending_->batch;
+  const size_t first = batch.change.writes.size();
+  std::vector<WriteOutcome> outcomes =
+      OverwriteBlindly(shard_, request, batch.change.applied->revision, batch.change.writes);
+  history_.Record(first, /*atomic=*/request.all_or_none, batch.change, batch.recorded);
+  return outcomes;
 }
 
 void ShardStateMachine::Remember(const RequestId& id, AnsweredRequests::Entry entry,
@@ -266,6 +281,7 @@ bool ShardStateMachine::HasAnswered(const RequestId& id) const {
 }
 
 void ShardStateMachine::FinishChange(AnsweredRequests::Entry last, StateChange& change) {
+  WriteIntentRows(change);
   for (const KeyWrite& write : change.writes) may_have_ttls_ |= IsTtl(write.expires);
   change.applied->forgotten = answered_.forgotten();
   answered_.Save(last, change);

@@ -150,6 +150,26 @@ std::vector<WriteOutcome> Judge(ShardId shard, const WriteKeys& request, uint64_
   return outcomes;
 }
 
+bool IsBlindOverwrite(const WriteKeys& request, const KeyRecords& records) {
+  return std::ranges::all_of(request.writes, [&records](const WriteKey& write) {
+    const bool stores_own_value = !write.add.has_value() && !write.keeps_value && !write.stamped;
+    if (WantsRecord(write) || !stores_own_value || write.hashed_bytes != 0 || write.step != TxnStep()) return false;
+    return records.empty() || !records.contains({write.key, write.kind});
+  });
+}
+
+std::vector<WriteOutcome> OverwriteBlindly(ShardId shard, WriteKeys& request, uint64_t& revision,
+                                           std::vector<KeyWrite>& writes) {
+  std::vector<WriteOutcome> outcomes;
+  outcomes.reserve(request.writes.size());
+  for (WriteKey& write : request.writes) {
+    ++revision;
+    writes.push_back({.key = write.key, .value = std::move(write.value), .revision = revision, .kind = write.kind});
+    outcomes.push_back({.condition_held = true, .version = revision, .shard = shard, .revision = revision});
+  }
+  return outcomes;
+}
+
 void EndKey(const Expiry& expiry, KeyRecords& records, uint64_t& revision, std::vector<KeyWrite>& writes,
             std::vector<Expiry>& stale) {
   std::optional<PartialRecord>& record = records[expiry.key];

@@ -45,6 +45,13 @@ WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyR
 std::vector<WriteOutcome> Judge(ShardId shard, const WriteKeys& request, uint64_t clock, KeyRecords& records,
                                 uint64_t& revision, std::vector<KeyWrite>& writes);
 
+// Whether the request only overwrites keys, without conditions or TTLs, and `records` has none of these keys.
+bool IsBlindOverwrite(const WriteKeys& request, const KeyRecords& records);
+// Gives the same outcomes and writes for such a request as Judge, but moves its values instead of copying them twice.
+// It leaves no records, so it serves only if no later request of the batch looks at these keys.
+std::vector<WriteOutcome> OverwriteBlindly(ShardId shard, WriteKeys& request, uint64_t& revision,
+                                           std::vector<KeyWrite>& writes);
+
 // Removes a key that has reached its end, unless it was written since: then its former end is added to `stale`.
 void EndKey(const Expiry& expiry, KeyRecords& records, uint64_t& revision, std::vector<KeyWrite>& writes,
             std::vector<Expiry>& stale);

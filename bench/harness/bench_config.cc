@@ -21,7 +21,7 @@ constexpr std::string_view kHelp =
     R"(troupe-bench kv                             benchmark one temporary node, in about 1.5 minutes
 troupe-bench kv --json >results.jsonl       one JSON object a line: name, value, unit, min, max
 troupe-bench kv --endpoint=127.0.0.1:7101   benchmark a running node
-troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd and Redis, in about 35 minutes
+troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd, in about 35 minutes
 troupe-bench etcd [--etcd=PATH]             the etcd endpoint of three nodes, compared with etcd, in about 5 minutes
 troupe-bench raft [--json]                  the Raft core alone, without network and disk
 troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
@@ -56,7 +56,7 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --nodes=3           kv: unary calls go to the leader of the key's shard, or as kv3.*_any_node to any node; all other
                     callers use the client library
 --etcd=PATH         etcd, kv with --nodes=3: the etcd server to compare with (default /usr/bin/etcd, if installed);
-                    with "off", neither etcd nor Redis is run
+                    with "off", etcd is not run
 --troupe-node=PATH  kv, etcd, scale, production, virtual: the node to measure (default: the one beside troupe-bench)
 --baseline-node=PATH  kv with --nodes=3: compare with this node instead of other stores. Both clusters get equally
                     many calls at the same time, and *.cpu_ratio is the nodes' CPU time per call over the baseline's;

@@ -12,8 +12,8 @@
 #include "absl/time/clock.h"
 #include "bench/harness/machine.h"
 #include "bench/kv/client_load.h"
+#include "bench/kv/etcd_program.h"
 #include "bench/kv/load_generator.h"
-#include "bench/kv/peer_programs.h"
 #include "bench/kv/store.h"
 
 namespace troupe {
@@ -162,11 +162,9 @@ class ClusterBenchmark {
     absl::Status status = run_.InNewDirectory([this](const BenchRun& here) { return RunFirstCluster(here); });
     if (!IsFullRun()) return status;
     if (status.ok() && WantsAny(ContentionWorkloads())) status = run_.InNewDirectory(MeasureContention);
-    const auto found = std::ranges::find(programs_, "etcd", &PeerProgram::name);
-    const std::string etcd = found == programs_.end() ? "" : found->path;
     for (const ComparedPart& part : ComparedParts()) {
       if (!status.ok() || !WantsAny(part.workloads)) continue;
-      status = run_.InNewDirectory([&](const BenchRun& here) { return part.measure(here, etcd); });
+      status = run_.InNewDirectory([&](const BenchRun& here) { return part.measure(here, etcd_); });
       run_.results.Flush();
     }
     return status.ok() ? MeasureIdleNodes(run_) : status;
@@ -178,8 +176,6 @@ class ClusterBenchmark {
   bool WantsAny(const std::vector<std::string>& workloads) const {
     return std::ranges::any_of(workloads, [&](const std::string& name) { return config_.Wants("kv3." + name); });
   }
-
-  bool WantsCall(CallKind call) const { return std::ranges::find(wanted_, call, &Calls::call) != wanted_.end(); }
 
   bool WantsPeerCalls() const {
     return std::ranges::any_of(wanted_, [](const Calls& calls) { return calls.peer != nullptr; });
@@ -216,7 +212,7 @@ class ClusterBenchmark {
 
   absl::Status RunFirstCluster(const BenchRun& here) {
     run_.report.Describe(", data on " + FileSystemOf(here.directory));
-    const absl::Status status = WantsPeers() ? FindPeers(here.directory) : absl::OkStatus();
+    const absl::Status status = WantsPeers() ? FindPeer(here) : absl::OkStatus();
     return status.ok() && (!IsFullRun() || WantsAny(FirstClusterWorkloads())) ? MeasureCluster(here) : status;
   }
 
@@ -240,30 +236,25 @@ class ClusterBenchmark {
     return status.ok() ? MeasureOutages(run_, nodes) : status;
   }
 
-  // Comes first, so that a wrong --etcd fails at once and the versions stand in the report's first line.
-  absl::Status FindPeers(const std::string& directory) {
-    absl::StatusOr<std::vector<PeerProgram>> found = FindPeerPrograms(config_.etcd, directory);
+  // Comes first, so that a wrong --etcd fails at once and the version stands in the report's first line.
+  absl::Status FindPeer(const BenchRun& here) {
+    const absl::StatusOr<std::string> found = FindEtcd(here);
     if (!found.ok()) return found.status();
-    programs_ = *std::move(found);
-    for (const PeerProgram& peer : programs_) {
-      run_.report.Describe(
-          absl::StrCat(&peer == programs_.data() ? "; compared with " : ", ", peer.name, " ", peer.version));
-    }
-    if (programs_.empty() || programs_.front().name != "etcd") {
+    etcd_ = *found;
+    if (etcd_.empty()) {
       std::cerr << "note: no etcd to compare with; use --etcd=PATH, or ./run bench kv --nodes=3 --install-peers\n";
     }
     return absl::OkStatus();
   }
 
-  absl::StatusOr<std::unique_ptr<LoadedStore>> StartPeer(const PeerProgram& peer, const std::string& directory) {
-    if (peer.name == "redis") return StartRedis(directory, run_.stop);
-    absl::StatusOr<std::unique_ptr<ComparedStore>> etcd = StartEtcd(peer.path, directory + "/etcd", run_.stop);
+  absl::StatusOr<std::unique_ptr<ComparedStore>> StartPeer(const std::string& directory) {
+    absl::StatusOr<std::unique_ptr<ComparedStore>> etcd = StartEtcd(etcd_, directory + "/etcd", run_.stop);
     absl::Status status = etcd.status();
     for (const BenchKeys& keys : StoredKeys()) {
       if (status.ok()) status = (*etcd)->Fill(keys);
     }
     if (!status.ok()) return status;
-    return *std::move(etcd);
+    return etcd;
   }
 
   absl::Status MeasureBuilds(const BenchRun& here, TroupeCluster& nodes, ClusterClients& clients) {
@@ -288,26 +279,22 @@ class ClusterBenchmark {
   // A busy machine changes its speed within seconds. So each workload runs on all clusters, one right after the other,
   // and those whose turn it is not are frozen meanwhile.
   absl::Status MeasureCalls(const BenchRun& here, TroupeCluster& nodes, ClusterClients& clients) {
-    std::vector<std::unique_ptr<LoadedStore>> peers;
-    for (const PeerProgram& program : programs_) {
-      const bool has_calls = program.name != "redis" || WantsCall(CallKind::kGet) || WantsCall(CallKind::kSet);
-      if (!WantsPeerCalls() || !has_calls) continue;
+    std::unique_ptr<ComparedStore> peer;
+    if (!etcd_.empty() && WantsPeerCalls()) {
       nodes.SetFrozen(true);
-      absl::StatusOr<std::unique_ptr<LoadedStore>> started = StartPeer(program, here.directory);
+      absl::StatusOr<std::unique_ptr<ComparedStore>> started = StartPeer(here.directory);
       if (!started.ok()) return started.status();
-      peers.emplace_back(*std::move(started))->nodes().SetFrozen(true);
+      peer = *std::move(started);
+      peer->nodes().SetFrozen(true);
     }
     for (const Calls& calls : wanted_) {
       if (calls.baseline != nullptr) Compare(calls, calls.baseline, absl::StrCat("kv3.", calls.baseline));
-      if (calls.peer == nullptr) continue;
-      for (const PeerProgram& peer : programs_) Compare(calls, peer.name, absl::StrCat(peer.name, ".", calls.peer));
+      if (peer != nullptr && calls.peer != nullptr) Compare(calls, "etcd", absl::StrCat("etcd.", calls.peer));
     }
     for (int run = 0; run < config_.runs; ++run) {
       for (const Calls& calls : wanted_) {
         absl::Status status = MeasureOurs(nodes, clients, calls);
-        for (const auto& peer : peers) {
-          if (status.ok()) status = MeasurePeer(*peer, nodes, calls, static_cast<size_t>(run));
-        }
+        if (status.ok() && peer != nullptr) status = MeasurePeer(*peer, nodes, calls, static_cast<size_t>(run));
         if (!status.ok()) return status;
       }
     }
@@ -323,9 +310,9 @@ class ClusterBenchmark {
     return run_.MeasureLoad(ours.name, nodes, ours.load, batched ? "keys/s" : "ops/s", batched ? kBatchKeys : 1);
   }
 
-  absl::Status MeasurePeer(LoadedStore& peer, TroupeCluster& ours, const Calls& calls, size_t run) {
+  absl::Status MeasurePeer(ComparedStore& peer, TroupeCluster& ours, const Calls& calls, size_t run) {
     const CallPlan plan = {calls.call, calls.callers, KeysOf(calls)};
-    if (calls.peer == nullptr || !peer.Has(plan)) return absl::OkStatus();
+    if (calls.peer == nullptr) return absl::OkStatus();
     const std::string figure = absl::StrCat(peer.name(), ".", calls.peer);
     if (run_.results.Of(figure + ".per_s").runs.size() > run) return absl::OkStatus();  // another row has the same
     ours.SetFrozen(true);
@@ -347,7 +334,7 @@ class ClusterBenchmark {
   const BenchRun& run_;
   const BenchConfig& config_;
   std::vector<Calls> wanted_;
-  std::vector<PeerProgram> programs_;
+  std::string etcd_;  // the path of its server; empty if there is none to compare with
 };
 
 }  // namespace

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "bench/harness/machine.h"
-#include "bench/kv/peer_programs.h"
+#include "bench/kv/etcd_program.h"
 #include "bench/kv/store.h"
 #include "bench/kv/watch_load.h"
 
@@ -146,12 +146,9 @@ class EtcdComparison {
 absl::Status MeasureEtcdParts(const BenchRun& run) {
   std::string etcd;
   if (run.config.etcd != "off") {
-    const absl::StatusOr<std::vector<PeerProgram>> peers = FindPeerPrograms(run.config.etcd, run.directory);
-    if (!peers.ok()) return peers.status();
-    if (!peers->empty() && peers->front().name == "etcd") {
-      etcd = peers->front().path;
-      run.report.Describe("; compared with etcd " + peers->front().version);
-    }
+    const absl::StatusOr<std::string> found = FindEtcd(run);
+    if (!found.ok()) return found.status();
+    etcd = *found;
   }
   EtcdComparison shared(run, etcd);
   const auto part = [&](absl::Status (EtcdComparison::*measure)()) {

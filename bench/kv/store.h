@@ -1,4 +1,4 @@
-// Clusters of Troupe, etcd and Redis behind one interface, for workloads that run the same code against them.
+// Clusters of Troupe and etcd behind one interface, for workloads that run the same code against them.
 #ifndef TROUPE_BENCH_KV_STORE_H_
 #define TROUPE_BENCH_KV_STORE_H_
 
@@ -17,23 +17,18 @@
 
 namespace troupe {
 
-class LoadedStore {
- public:
-  virtual ~LoadedStore() = default;
-
-  // What the names of its results begin with: "kv3", "baseline", "etcd" or "redis".
-  virtual std::string name() const = 0;
-  virtual ProcessCluster& nodes() = 0;
-
-  virtual bool Has(const CallPlan& /*calls*/) const { return true; }
-  // A closed loop, in the store's fastest way: in sessions for Troupe, and unary at each member in turn for etcd.
-  virtual LoadResult Run(const CallPlan& calls, absl::Duration duration) = 0;
-};
-
 // Three nodes of Troupe or etcd.
-class ComparedStore : public LoadedStore {
+class ComparedStore {
  public:
   static constexpr size_t kNodes = 3;
+
+  virtual ~ComparedStore() = default;
+
+  // What the names of its results begin with: "kv3", "baseline" or "etcd".
+  virtual std::string name() const = 0;
+  virtual ProcessCluster& nodes() = 0;
+  // A closed loop, in the store's fastest way: in sessions for Troupe, and unary at each member in turn for etcd.
+  virtual LoadResult Run(const CallPlan& calls, absl::Duration duration) = 0;
 
   // Thaws the nodes, awaits their health, runs `work`, and freezes them again. An error names the store.
   absl::Status Use(const std::function<absl::Status()>& work);
@@ -74,13 +69,6 @@ absl::StatusOr<std::unique_ptr<ComparedStore>> StartEtcd(const std::string& prog
 // Starts three nodes with these flags, which get the same calls as etcd at their etcd endpoint.
 absl::StatusOr<std::unique_ptr<ComparedStore>> StartTroupeAsEtcd(const BenchRun& run, const std::string& name,
                                                                  std::vector<std::string> flags = {});
-
-// Where Debian's package redis-server puts the program.
-inline constexpr char kRedisProgram[] = "/usr/bin/redis-server";
-
-// Starts three masters with a replica each, and sets kPlainKeys. Each later set is followed by WAIT 1, so it is
-// answered when a second node has received it. A failover may still lose it, and a get may be stale.
-absl::StatusOr<std::unique_ptr<LoadedStore>> StartRedis(const std::string& directory, const std::atomic<bool>& stop);
 
 }  // namespace troupe
 

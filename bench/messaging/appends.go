@@ -49,7 +49,7 @@ func producerSide(ctx context.Context, cluster *troupeCluster, program, call str
 	if err != nil {
 		return side{}, err
 	}
-	s := driverSide(call, producer, cluster, call)
+	s := driverSide(call, producer, cluster.nodes, call, callers)
 	run, acknowledged := s.run, 0
 	s.run = func(ctx context.Context, duration time.Duration) (sample, error) {
 		result, err := run(ctx, duration)

@@ -42,6 +42,8 @@ type comparison struct {
 	sides []side
 	// The default is a second.
 	warmUp time.Duration
+	// Whether the second side's ratio is NAME.SIDE_ratio too, because any of the peers may be missing.
+	namedRatios bool
 }
 
 func (b *bench) compare(ctx context.Context, c comparison) error {
@@ -79,7 +81,7 @@ func (b *bench) compare(ctx context.Context, c comparison) error {
 	}
 	for i := 1; i < len(rates); i++ {
 		name := c.name + ".ratio"
-		if i > 1 {
+		if i > 1 || c.namedRatios {
 			name = c.name + "." + c.sides[i].name + "_ratio"
 		}
 		b.report.addRatio(name, rates[0], rates[i])

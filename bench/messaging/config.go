@@ -20,7 +20,9 @@ percent of one core. Each run's result is printed on stderr as it is measured.
 --seconds=N         the length of a run (default 1.5)
 --runs=N            timed runs of each side (default 5); for stall, the stalled subscribers, at most 8
 --quick             one run of 0.3 s, as a smoke test; compares with peers only if --peers is given
---only=NAME[,NAME]  any of pubsub_1,pubsub_32,topic,appends,pool,actor,go,stall,tracing
+--only=NAME[,NAME]  any of pubsub_1,pubsub_32,topic,appends,pool,actor,go,stall,tracing; or stores,python,
+                    which run only if named, and which ./run bench overview prints as a table
+--etcd=PATH         stores, python: the etcd server to compare with, or "off" (default: the one among the peers)
 --peers=DIR         the peers and the SDKs' programs (./run bench installs them in .troupe/peers)
 --programs=DIR      troupe-node and troupe-bench (default bazel-bin/apps)
 --help
@@ -35,9 +37,15 @@ type config struct {
 	runs            int
 	only            []string
 	peers, programs string
+	etcd            string
 }
 
-func (c config) wants(part string) bool { return c.only == nil || slices.Contains(c.only, part) }
+func (c config) wants(name string) bool {
+	if c.only == nil {
+		return slices.ContainsFunc(messagingParts, func(p part) bool { return p.name == name })
+	}
+	return slices.Contains(c.only, name)
+}
 
 func parseConfig(arguments []string) (c config, err error) {
 	flags := flag.NewFlagSet("messaging", flag.ContinueOnError)
@@ -51,6 +59,7 @@ func parseConfig(arguments []string) (c config, err error) {
 		return nil
 	})
 	flags.StringVar(&c.peers, "peers", "", "")
+	flags.StringVar(&c.etcd, "etcd", "", "")
 	flags.StringVar(&c.programs, "programs", "bazel-bin/apps", "")
 	if err := flags.Parse(arguments); err != nil {
 		return c, fmt.Errorf("%w; --help lists the flags", err)

@@ -71,7 +71,7 @@ func (l *keyLoad) gets(ctx context.Context, duration time.Duration) (sample, err
 }
 
 // driverSide asks another process for runs, in the protocol of bench/kv/client_driver.h.
-func driverSide(name string, driver *process, cluster *troupeCluster, call string) side {
+func driverSide(name string, driver *process, servers []*process, call string, callers int) side {
 	run := func(ctx context.Context, duration time.Duration) (s sample, err error) {
 		before, err := driver.awaitReady(ctx)
 		if err != nil {
@@ -94,7 +94,7 @@ func driverSide(name string, driver *process, cluster *troupeCluster, call strin
 		s.elapsed = time.Duration(seconds * float64(time.Second))
 		return s, nil
 	}
-	return side{name: name, servers: cluster.nodes, clients: []*process{driver}, run: run}
+	return side{name: name, servers: servers, clients: []*process{driver}, run: run}
 }
 
 func measureGoSDK(ctx context.Context, b *bench) error {
@@ -116,10 +116,12 @@ func measureGoSDK(ctx context.Context, b *bench) error {
 		return err
 	}
 	err = b.compare(ctx, comparison{name: "go_get", sides: []side{
-		{name: "go", servers: cluster.nodes, run: load.gets}, driverSide("cpp", driver, cluster, "get")}})
+		{name: "go", servers: cluster.nodes, run: load.gets},
+		driverSide("cpp", driver, cluster.nodes, "get", callers)}})
 	if err != nil {
 		return err
 	}
 	return b.compare(ctx, comparison{name: "go_set", sides: []side{
-		{name: "go", servers: cluster.nodes, run: load.sets, check: load.checkSets}, driverSide("cpp", driver, cluster, "set")}})
+		{name: "go", servers: cluster.nodes, run: load.sets, check: load.checkSets},
+		driverSide("cpp", driver, cluster.nodes, "set", callers)}})
 }

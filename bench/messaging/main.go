@@ -1,5 +1,5 @@
 // This is ./run bench messaging: pub/sub, durable topics and the SDKs, each compared with a peer in the same run.
-// bench/README.md describes the method.
+// It also compares the key-value stores for ./run bench overview. bench/README.md describes the method.
 //
 // Read next: compare.go.
 package main
@@ -24,7 +24,7 @@ type part struct {
 	run  func(context.Context, *bench) error
 }
 
-var parts = []part{
+var messagingParts = []part{
 	{"pubsub_1", func(ctx context.Context, b *bench) error { return measurePubSub(ctx, b, 1) }},
 	{"pubsub_32", func(ctx context.Context, b *bench) error { return measurePubSub(ctx, b, 32) }},
 	{"topic", measureTopic},
@@ -35,6 +35,14 @@ var parts = []part{
 	{"stall", measureStall},
 	{"tracing", measureTracing},
 }
+
+// These belong to ./run bench overview, so they run only if --only names them.
+var overviewParts = []part{
+	{"stores", measureStores},
+	{"python", measurePythonKeys},
+}
+
+var parts = slices.Concat(messagingParts, overviewParts)
 
 // bench is what a part works with.
 type bench struct {
@@ -47,8 +55,11 @@ type bench struct {
 // atEnd runs cleanup when the part ends, in reverse order.
 func (b *bench) atEnd(cleanup func()) { b.cleanups = append(b.cleanups, cleanup) }
 
-// peer returns the path of a peer's program, if ./run has installed it.
+// peer returns the path of a peer's program, if ./run has installed it or --etcd names it.
 func (b *bench) peer(name string) (program string, found bool) {
+	if name == "etcd" && b.etcd != "" {
+		return b.etcd, b.etcd != "off"
+	}
 	version, err := os.ReadFile(filepath.Join(b.peers, name+".version"))
 	if b.peers == "" || err != nil {
 		return "", false

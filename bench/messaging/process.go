@@ -45,7 +45,7 @@ func (b *bench) start(name, program string, arguments ...string) (*process, erro
 	// The caller's variables must not change a server's settings. Restate's AWS library must not look for credentials.
 	command.Env = append(slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		return strings.HasPrefix(variable, "TROUPE_") || strings.HasPrefix(variable, "RESTATE_") ||
-			strings.Contains(strings.ToLower(variable), "_proxy=")
+			strings.HasPrefix(variable, "ETCD_") || strings.Contains(strings.ToLower(variable), "_proxy=")
 	}), "AWS_EC2_METADATA_DISABLED=true", "NODE_ENV=production", "RESTATE_LOGGING=WARN")
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if p.input, err = command.StdinPipe(); err != nil {

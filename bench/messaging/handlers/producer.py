@@ -7,19 +7,16 @@ import asyncio
 import concurrent.futures
 import random
 import sys
-import time
 from collections.abc import Iterator
 
 import troupe  # type: ignore[import-not-found,unused-ignore]
+from timed_run import TimedRun
 
 PAYLOAD_BYTES = 100
 
 
-def payloads(end: float, latencies: list[float]) -> Iterator[bytes]:
-    """Times the body of the caller's loop."""
-    while (sent := time.monotonic()) < end:
-        yield random.randbytes(PAYLOAD_BYTES)
-        latencies.append(time.monotonic() - sent)
+def payloads(run: TimedRun) -> Iterator[bytes]:
+    return (random.randbytes(PAYLOAD_BYTES) for _ in run.calls())
 
 
 async def run_tasks(topic: troupe.AsyncTopic, callers: list[Iterator[bytes]]) -> None:
@@ -44,17 +41,13 @@ def main() -> None:
     print("ready", flush=True)
     with asyncio.Runner() as runner:
         for topic, count, seconds in map(str.split, sys.stdin):
-            latencies: list[float] = []
-            begin = time.monotonic()
-            callers = [payloads(begin + float(seconds), latencies) for _ in range(int(count))]
+            run = TimedRun(float(seconds))
+            callers = [payloads(run) for _ in range(int(count))]
             if topic.endswith("blocking"):
                 run_threads(client.topic(topic), callers)
             else:
                 runner.run(run_tasks(async_client.topic(topic), callers))
-            elapsed = time.monotonic() - begin
-            latencies.sort()
-            p50, p99 = (round(latencies[int(len(latencies) * quantile)] * 1e9) for quantile in (0.5, 0.99))
-            print(len(latencies), elapsed, p50, p99, flush=True)
+            run.report()
 
 
 if __name__ == "__main__":

@@ -1,27 +1,24 @@
 #!/usr/bin/env python3
-"""Measures the main workloads with default settings, prints a Markdown table, and draws the comparison with etcd.
+"""Measures the main workloads, prints two Markdown tables, and draws the comparison with etcd.
 
-It selects results of troupe-bench's suites, and measures nothing itself. Run it as ./run bench overview.
+The main table selects results of troupe-bench's suites. The table of peers has those of bench/messaging for etcd,
+Valkey, NATS KV and the Python SDK. This script measures nothing itself. Run it as ./run bench overview.
 """
 
 import argparse
-import json
 import re
 import signal
-import subprocess
 import sys
-import textwrap
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from overview_chart import Bar, draw_chart
+from overview_peers import format_peers_table, is_complete
+from overview_results import Results, format_result, format_speedup, format_table, is_rate, measure
 
 PAGE = Path("docs/reference/benchmarks.md")
 PAGE_CHART = Path("docs/images/benchmarks.svg")
 SCRATCH_CHART = Path(".troupe/benchmarks.svg")
-GENERATED = re.compile(r"(?<=<!-- overview -->\n).*(?=<!-- /overview -->)", re.DOTALL)
-
-Results = dict[str, dict[str, Any]]  # troupe-bench's JSON lines, by name
 
 
 class Workload(NamedTuple):
@@ -73,30 +70,11 @@ WORKLOADS = [
 
 def run_suite(suite: str, arguments: argparse.Namespace) -> Results:
     only = ",".join(workload.only for workload in WORKLOADS if workload.suite == suite)
-    command = [arguments.bench, suite, "--json", "--runs=5", f"--only={only}"]
+    command = [f"{arguments.programs}/troupe-bench", suite, "--json", "--runs=5", f"--only={only}"]
     command += ["--nodes=3"] if suite == "kv" else []
     command += [f"--etcd={arguments.etcd}"] if arguments.etcd and suite in ("kv", "etcd") else []
     command += ["--quick"] if arguments.quick else []
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as child:
-        try:
-            output, _ = child.communicate()
-        finally:
-            # Unlike a kill, this lets it stop its nodes.
-            child.terminate()
-    if child.returncode != 0:
-        sys.exit(f"error: exit code {child.returncode} of {' '.join(command)}")
-    return {line["name"]: line for line in map(json.loads, output.splitlines())}
-
-
-def is_rate(result: dict[str, Any]) -> bool:
-    return str(result["unit"]).endswith("/s")
-
-
-def format_result(result: dict[str, Any] | None) -> str:
-    if result is None:
-        return ""
-    number = f"{result['value']:,.0f}" if result["value"] >= 10 else f"{result['value']:.2f}"
-    return f"{number}/s" if is_rate(result) else f"{number} {result['unit']}"
+    return measure(command)
 
 
 def speedup(workload: Workload, results: Results) -> Bar | None:
@@ -109,25 +87,74 @@ def speedup(workload: Workload, results: Results) -> Bar | None:
     return Bar(workload.title, 1 / median, 1 / high, 1 / low)
 
 
-def format_table(results: Results) -> str:
-    lines = ["| Workload | Troupe | etcd | Times etcd's speed (range of the runs) |", "| --- | --- | --- | --- |"]
+def format_main_table(results: Results) -> str:
+    rows = []
     for workload in WORKLOADS:
-        ratio = ""
-        if bar := speedup(workload, results):
-            bold = "**" if bar.median < 1 else ""
-            ratio = f"{bold}{bar.median:.2f}{bold} ({bar.low:.2f} to {bar.high:.2f})"
+        bar = speedup(workload, results)
         ours, etcd = format_result(results[workload.ours]), format_result(results.get(workload.etcd))
-        lines.append(f"| {workload.title} | {ours} | {etcd} | {ratio} |")
-    return "\n".join([*lines, "", textwrap.fill(f"Machine: {results['machine']['value']}.", 120), ""])
+        rows.append([workload.title, ours, etcd, format_speedup(bar.median, bar.low, bar.high) if bar else ""])
+    return format_table(["Workload", "Troupe", "etcd", "Times etcd's speed (range of the runs)"], rows, results)
+
+
+def write_to_page(marker: str, text: str) -> None:
+    generated = re.compile(rf"(?<=<!-- {marker} -->\n).*(?=<!-- /{marker} -->)", re.DOTALL)
+    PAGE.write_text(generated.sub(lambda _: text, PAGE.read_text()))
+
+
+def run_main_table(arguments: argparse.Namespace) -> bool:
+    """Returns whether the table is complete. Only a complete table is written to the page."""
+    results: Results = {}
+    for suite in dict.fromkeys(workload.suite for workload in WORKLOADS):
+        # The first description of the machine stays, because it names etcd's version.
+        results = run_suite(suite, arguments) | results
+    if missing := [workload.ours for workload in WORKLOADS if workload.ours not in results]:
+        sys.exit(f"error: troupe-bench has not measured {', '.join(missing)}")
+    table = format_main_table(results)
+    print(table, flush=True)
+    bars = [bar for workload in WORKLOADS if (bar := speedup(workload, results))]
+    if not bars:
+        print("there is no chart without etcd; add --install-peers or --etcd=PATH", file=sys.stderr)
+        return False
+    chart = PAGE_CHART if arguments.write else SCRATCH_CHART
+    chart.write_text(draw_chart(bars))
+    print(f"the chart is in {chart}", file=sys.stderr)
+    if arguments.write:
+        write_to_page("overview", f"![Troupe's speed as a multiple of etcd's](../images/{chart.name})\n\n{table}")
+    return True
+
+
+def run_peers_table(arguments: argparse.Namespace) -> bool:
+    """Returns whether the table is complete. Only a complete table is written to the page."""
+    if not Path(arguments.peers, "go_clients.version").exists():
+        print("there is no table of peers without their Go clients; install Go, add --install-peers", file=sys.stderr)
+        return False
+    command = [f"{arguments.peers}/go_clients_peer", "--json", "--only=stores,python", "--runs=5", "--seconds=1"]
+    command += [f"--programs={arguments.programs}", f"--peers={arguments.peers}"]
+    command += [f"--etcd={arguments.etcd}"] if arguments.etcd else []
+    command += ["--quick"] if arguments.quick else []
+    results = measure(command)
+    table = format_peers_table(results)
+    print(table, flush=True)
+    if not is_complete(results):
+        print("the empty cells need peers that are not installed; add --install-peers", file=sys.stderr)
+        return False
+    if arguments.write:
+        write_to_page("peers", table)
+    return True
+
+
+TABLES = {"main": run_main_table, "peers": run_peers_table}
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./run bench", description=__doc__, allow_abbrev=False)
     parser.add_argument("suite", choices=["overview"])
-    parser.add_argument("--bench", required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--only", choices=TABLES, help="measure only this table")
+    parser.add_argument("--programs", metavar="DIR", default="bazel-bin/apps", help="troupe-bench and troupe-node")
+    parser.add_argument("--peers", metavar="DIR", default=".troupe/peers", help="what --install-peers has installed")
     parser.add_argument("--etcd", metavar="PATH", help="the etcd server to compare with")
     mode = parser.add_mutually_exclusive_group()
-    mode.add_argument("--write", action="store_true", help=f"put the table and the chart into {PAGE}")
+    mode.add_argument("--write", action="store_true", help=f"put the tables and the chart into {PAGE}")
     mode.add_argument("--quick", action="store_true", help="one short run of each, as a smoke test")
     return parser.parse_args()
 
@@ -136,24 +163,9 @@ def main() -> None:
     arguments = parse_arguments()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda received, _: sys.exit(128 + received))
-    results: Results = {}
-    for suite in dict.fromkeys(workload.suite for workload in WORKLOADS):
-        # The first description of the machine stays, because it names etcd's version.
-        results = run_suite(suite, arguments) | results
-    if missing := [workload.ours for workload in WORKLOADS if workload.ours not in results]:
-        sys.exit(f"error: troupe-bench has not measured {', '.join(missing)}")
-    table = format_table(results)
-    print(table, end="")
-    bars = [bar for workload in WORKLOADS if (bar := speedup(workload, results))]
-    if not bars:
-        print("there is no chart without etcd; add --install-peers or --etcd=PATH", file=sys.stderr)
-        sys.exit(1 if arguments.write else 0)
-    chart = PAGE_CHART if arguments.write else SCRATCH_CHART
-    chart.write_text(draw_chart(bars))
-    print(f"the chart is in {chart}", file=sys.stderr)
-    if arguments.write:
-        image = f"![Troupe's speed as a multiple of etcd's](../images/{chart.name})"
-        PAGE.write_text(GENERATED.sub(lambda _: f"{image}\n\n{table}", PAGE.read_text()))
+    incomplete = [name for name, run in TABLES.items() if arguments.only in (None, name) and not run(arguments)]
+    if incomplete and arguments.write:
+        sys.exit(f"error: an incomplete table is not written to {PAGE}: {', '.join(incomplete)}")
 
 
 if __name__ == "__main__":

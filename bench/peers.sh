@@ -1,5 +1,5 @@
 # shellcheck shell=bash  # ./run reads this file
-# The programs with which ./run bench compares ours: other actor runtimes, and etcd.
+# The programs with which ./run bench compares ours: other actor runtimes, and other stores.
 
 # Compiles them into .troupe/peers, each where its tools are installed. Cargo, Go and Maven fetch packages and take
 # minutes, so they build a program for the first time only if $1 is yes. troupe-bench compares with each peer that has a
@@ -49,6 +49,23 @@ compile_etcd() {
   compile_peer etcd "$(command -v go)" 'Go is not installed'
   finish ok "${versions:-none}"
   ((${#missing[@]} == 0)) || { say "not compared with the current ${missing[0]}"; return 1; }
+}
+
+# Installs the overview's peers, and the program in bench/messaging that calls them, under the same rules. If $2 is
+# yes, etcd is left out, because the caller has named one.
+compile_overview_peers() {
+  local install=$1 from=$PWD/bench/peers to=$PWD/.troupe/peers versions='' missing=()
+  begin peers
+  mkdir -p "$to"
+  rm -f "$to"/{etcd,valkey,nats,aetcd,go_clients}.version
+  [[ $2 == yes ]] || compile_peer etcd "$(command -v go)" 'Go is not installed'
+  compile_peer valkey "$(command -v micromamba || command -v valkey-server || command -v "$to/valkey_peer")" \
+    'it needs micromamba, or a valkey-server on the PATH'
+  compile_peer nats "$(command -v go)" 'Go is not installed'
+  compile_peer aetcd "$(command -v python3)" 'Python is not installed'
+  compile_peer go_clients "$(command -v go)" 'Go is not installed'
+  finish ok "${versions:-none}"
+  ((${#missing[@]} == 0)) || printf 'not compared with %s\n' "${missing[@]}" >&2
 }
 
 # Compiles the peer $1, which needs the file $2; $3 says what to do without that.
@@ -116,6 +133,41 @@ build_protoactor_program() {
 
 build_etcd() {
   go build -C "$from/etcd" -o "$to/etcd_peer" . && "$to/etcd_peer" --version | sed -n 's/^etcd Version:/etcd/p'
+}
+
+build_nats() {
+  go build -C "$PWD/bench/peers/nats" -o "$to/nats_peer" github.com/nats-io/nats-server/v2 || return
+  "$to/nats_peer" --version | sed -n 's/^nats-server: v/NATS /p' | grep .
+}
+
+# Debian 12 has no Valkey, so it comes from conda-forge where possible.
+build_valkey() {
+  if [[ ! -e $to/valkey_peer ]] && command -v micromamba >/dev/null; then
+    rm -rf "$to/valkey"
+    micromamba create --yes --prefix "$to/valkey" --override-channels --channel conda-forge valkey-server=9.1 >&2 &&
+      ln -sf valkey/bin/valkey-server "$to/valkey_peer" || return
+  elif [[ ! -e $to/valkey_peer ]]; then
+    ln -sf "$(command -v valkey-server)" "$to/valkey_peer"
+  fi
+  "$to/valkey_peer" --version | sed -n 's/.* v=\([^ ]*\).*/Valkey \1/p' | grep .
+}
+
+# aetcd and the Python SDK share a virtual environment, and so one grpcio. The SDK is that of the current directory.
+build_aetcd() {
+  local python=$to/aetcd/bin/python
+  if [[ $install == yes ]]; then
+    python3 -m venv "$to/aetcd" >&2 && "$python" -m pip install --quiet aetcd==1.0.0 >&2 || return
+  fi
+  # shellcheck disable=SC2016  # the script expands its own arguments
+  printf '#!/usr/bin/env bash\nPYTHONPATH=clients/python exec "${0%%/*}/aetcd/bin/python" -B %s "$@"\n' \
+    bench/messaging/handlers/key_calls.py >"$to/aetcd_peer" &&
+    chmod +x "$to/aetcd_peer" &&
+    "$python" -c 'import platform; from importlib.metadata import version
+print("aetcd", version("aetcd"), "on Python", platform.python_version(), "with grpcio", version("grpcio"))'
+}
+
+build_go_clients() {
+  go build -C "$PWD/bench/messaging" -o "$to/go_clients_peer" . && echo "Go clients ($(go env GOVERSION))"
 }
 
 build_pekko() { build_pekko_program pekko PekkoPeer Pekko -XX:InitialRAMPercentage=25; }

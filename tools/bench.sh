@@ -13,7 +13,7 @@ bench() {
     case $argument in
       --install-peers) install_peers=yes for_peers=(erlang-base libcaf-dev) ;;
       --etcd=off) arguments+=("$argument") ;;
-      --etcd=[!/]* | --html=[!/]* | --troupe-node=[!/]* | --baseline-node=[!/]*)
+      --etcd=[!/]* | --html=[!/]* | --troupe-node=[!/]* | --baseline-node=[!/]* | --programs=[!/]*)
         arguments+=("${argument%%=*}=$caller_directory/${argument#*=}")
         ;;
       [!/]*)
@@ -32,16 +32,15 @@ bench() {
     source bench/messaging/run.sh
     bench_messaging "$install_peers" "$@"
   fi
-  local program=(bazel-bin/apps/troupe-bench) for_script=()
-  [[ " $* " != *' overview '* ]] || program=(bench/overview.py "--bench=${program[0]}") for_script=(python3)
-  if [[ " $* " != *' load '* && " $* " =~ \ (--nodes[=\ ]3|etcd|overview)\  && ! " $* " =~ \ --(etcd|down|watched|baseline-node) ]]; then
+  [[ " $* " != *' overview '* ]] || bench_overview "$install_peers" "$@"
+  if [[ " $* " != *' load '* && " $* " =~ \ (--nodes[=\ ]3|etcd)\  && ! " $* " =~ \ --(etcd|down|watched|baseline-node) ]]; then
     steps=3
-    packages "${for_build[@]}" "${for_script[@]}"
+    packages "${for_build[@]}"
     build //apps:troupe-bench
     # shellcheck source=bench/peers.sh
     source bench/peers.sh
     ! compile_etcd "$install_peers" || set -- "$@" --etcd=.troupe/peers/etcd_peer
-    exec "${program[@]}" "$@" </dev/null
+    exec bazel-bin/apps/troupe-bench "$@" </dev/null
   fi
   local with_peers=no compile=compile_peers
   if [[ " $* " == *' remote '* ]]; then
@@ -53,7 +52,7 @@ bench() {
   [[ ! " $* " =~ \ (actors|remote|virtual)\  || " $* " == *' --quick '* || " $* " == *' --peers'* ]] || with_peers=yes
   [[ $with_peers == no ]] || steps=3
   [[ " $* " != *' raft '* ]] || for_peers+=(git)  # it patches the sources of check-raft
-  packages "${for_build[@]}" "${for_peers[@]}" "${for_script[@]}"
+  packages "${for_build[@]}" "${for_peers[@]}"
   if [[ $with_peers == yes ]]; then
     build //apps:troupe-bench
     # shellcheck source=bench/peers.sh
@@ -63,7 +62,7 @@ bench() {
   fi
   if [[ " $* " != *' raft '* ]]; then
     build //apps:troupe-bench
-    exec "${program[@]}" "$@" </dev/null
+    exec bazel-bin/apps/troupe-bench "$@" </dev/null
   fi
   build //apps:troupe-bench //tests/raft:check-raft
   local json=()
@@ -71,4 +70,20 @@ bench() {
   bazel-bin/apps/troupe-bench "$@" </dev/null
   bazel-bin/tests/raft/check-raft --schedules=20000 "${json[@]}"
   bazel-bin/tests/raft/check-raft --mutants "${json[@]}"
+}
+
+# $1: whether to install the peers. The other arguments are those of ./run bench.
+bench_overview() {
+  local install=$1 names_etcd=no for_peers=()
+  shift
+  [[ $install == no ]] || for_peers=(python3-venv)
+  [[ " $* " != *' --etcd'* ]] || names_etcd=yes
+  steps=3
+  packages "${for_build[@]}" python3 "${for_peers[@]}"
+  build //apps:troupe-bench
+  # shellcheck source=bench/peers.sh
+  source bench/peers.sh
+  compile_overview_peers "$install" "$names_etcd"
+  [[ ! -e .troupe/peers/etcd.version ]] || set -- "$@" --etcd=.troupe/peers/etcd_peer
+  exec bench/overview.py "$@" </dev/null
 }

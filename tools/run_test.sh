@@ -352,7 +352,9 @@ expect 'etcd is not built unasked' says err 'not compared with the current etcd:
 expect 'without it the cluster is measured all the same' test "$status/$(cat out)" = '0/kv --nodes=3'
 stand_in bench/overview.py <<<'echo "$*"'
 call ./run bench overview --write
-expect 'the overview gets the benchmark' test "$status/$(cat out)" = '0/--bench=bazel-bin/apps/troupe-bench overview --write'
+expect 'the overview runs without peers' test "$status/$(cat out)" = '0/overview --write'
+expect 'the overview builds no peer unasked' says err 'not compared with go_clients: --install-peers builds it'
+expect 'the overview says where Valkey comes from' says err 'not compared with valkey: it needs micromamba'
 call ./run bench kv --nodes=3 --install-peers
 expect 'etcd is built and named' says err ' ok   etcd 3.7.99 ('
 expect 'the etcd that was built is used' test "$(cat out)" = 'kv --nodes=3 --etcd=.troupe/peers/etcd_peer'
@@ -371,6 +373,14 @@ call ./run bench etcd
 expect 'the etcd benchmark gets that etcd too' test "$(cat out)" = 'etcd --etcd=.troupe/peers/etcd_peer'
 call ./run bench kv --nodes=3 --etcd=/opt/etcd
 expect 'an etcd that is named is used instead' test "$(cat out)" = 'kv --nodes=3 --etcd=/opt/etcd'
+stand_in bin/valkey-server <<<'echo "Valkey server v=9.1.99 sha=0"'
+ln -s "$PWD/bin/valkey-server" .troupe/peers/valkey_peer
+call ./run bench overview --programs=built
+expect 'the overview names its peers' says err ' ok   etcd 3.7.99, Valkey 9.1.99 ('
+expect 'the overview gets that etcd, and whole paths' \
+  test "$(cat out)" = "overview --programs=$PWD/built --etcd=.troupe/peers/etcd_peer"
+call ./run bench overview --etcd=/opt/etcd
+expect 'the overview prefers an etcd that is named' test "$(cat out)" = 'overview --etcd=/opt/etcd'
 
 stand_in bin/go <<'GO'
 printf '#!/usr/bin/env bash\necho "go: $*"\n' >"$5"

@@ -39,11 +39,6 @@ bench_messaging() {
   exec "${isolate[@]}" .troupe/bench-messaging "${arguments[@]}" </dev/null
 }
 
-build_nats() {
-  go build -C "$PWD/bench/peers/nats" -o "$to/nats_peer" github.com/nats-io/nats-server/v2 || return
-  "$to/nats_peer" --version | sed -n 's/^nats-server: v/NATS /p' | grep .
-}
-
 # The peer is a virtual environment with the current grpcio and protobuf. The SDK runs from the source tree.
 build_python() {
   local python=$to/python_peer/bin/python

@@ -34,22 +34,24 @@ void SpaceChecker::Look() {
   const Instant now = machines_.simulator().Now();
   for (auto& [name, node] : nodes_) {
     if (std::exchange(node.run, machines_.runs(name)) != machines_.runs(name)) node.run_began = now;
+  }
+  LookAtQuorums();
+  for (auto& [name, node] : nodes_) {
     if (std::exchange(node.changes, node.disk->states->changes()) != node.disk->states->changes()) LookAt(name, node);
     if (node.is_exhausted) exhaustion_ = now;
   }
-  if (now >= next_look_at_quorums_) LookAtQuorums();
 }
 
+// Reading all logs after every step would take too long, so that happens periodically, and whenever a node fails.
 void SpaceChecker::LookAtQuorums() {
   const Instant now = machines_.simulator().Now();
-  next_look_at_quorums_ = now + absl::Milliseconds(100);
-  std::map<std::string, const MemoryDisk*> disks;
   std::set<std::string> unavailable;
   for (const auto& [name, node] : nodes_) {
-    disks[name] = node.disk;
     if (!machines_.up(name) || now - node.run_began < kTimeToStart || node.is_exhausted) unavailable.insert(name);
   }
-  quorums_.Look(disks, unavailable, now);
+  if (std::exchange(unavailable_, unavailable) == unavailable && now < next_look_at_quorums_) return;
+  next_look_at_quorums_ = now + absl::Milliseconds(100);
+  quorums_.Look(machines_.disks_by_node(), unavailable, now);
 }
 
 void SpaceChecker::LookAt(const std::string& name, Node& node) {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 
 #include "actor/base/time.h"
@@ -57,6 +58,7 @@ class SpaceChecker {
   std::map<std::string, Node> nodes_;
   Instant exhaustion_ = Instant() + -absl::Hours(1);  // when a node was last exhausted
   QuorumTracker quorums_;
+  std::set<std::string> unavailable_;  // as last passed to `quorums_`
   Instant next_look_at_quorums_;
   std::string finding_;
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -78,6 +79,32 @@ void ReadValue(Router& router, ReadKey read, ValueAllowance allowed, Duration ti
   });
 }
 
+void ReadAlone(Router& router, SmallGet get, Duration elapsed) {
+  constexpr size_t kBytes = ReadKeyBatch::kSmallValueBytes;
+  ReadValue(router, {std::move(get.key), kBytes}, {kBytes}, get.timeout - elapsed, std::move(get.done));
+}
+
+// The gets are unrelated, so none may wait for the lock on another's key, or share its error. The batch is therefore
+// only a first attempt. If it fails for any reason, each get goes its own way, with at least half of its time left.
+void ReadTogether(Router& router, ShardId shard, std::vector<SmallGet> gets) {
+  if (gets.size() == 1) return ReadAlone(router, std::move(gets.front()), absl::ZeroDuration());
+  ReadKeyBatch batch{.waits_for_locks = false};
+  batch.reads.reserve(gets.size());
+  for (const SmallGet& get : gets) batch.reads.push_back({get.key, ReadKeyBatch::kSmallValueBytes});
+  const Duration timeout = std::ranges::min_element(gets, {}, &SmallGet::timeout)->timeout / 2;
+  auto finish = [&router, began = router.executor().Now(),
+                 gets = std::move(gets)](absl::StatusOr<KeyReadings> found) mutable {
+    for (size_t i = 0; i < gets.size(); ++i) {
+      if (found.ok()) {
+        gets[i].done(GetResponseOf(gets[i].key, found->readings[i]));
+      } else {
+        ReadAlone(router, std::move(gets[i]), router.executor().Now() - began);
+      }
+    }
+  };
+  router.ReadLocally(shard, std::move(batch), timeout).Then(std::move(finish));
+}
+
 // None for a transaction that writes, or a short one within a shard: the limits on writes bound those.
 std::vector<std::string_view> KeysToAdmit(const kv::v1::TxnRequest& request, const Router& router) {
   constexpr size_t kFewSteps = 50;
@@ -121,6 +148,25 @@ void KvService::GetUpTo(size_t value_bytes, const kv::v1::GetRequest& request, D
   const ShardId shard = map.ShardOf(request.key());
   ReadValue(router_, {request.key(), value_bytes, consistency->Of(shard)}, router_.read_memory().AllowGet(value_bytes),
             timeout, std::move(done));
+}
+
+void KvService::GetEach(std::vector<SmallGet> gets) {
+  // If one key of a batch is not in memory, one thread reads them all from the disk.
+  constexpr size_t kMaxGetsTogether = 32;
+  const ShardMap map = router_.map();
+  std::map<ShardId, std::vector<SmallGet>> by_shard;
+  for (SmallGet& get : gets) {
+    get.done = Counted(Operation::kGet, std::move(get.done));
+    if (const absl::Status valid = CheckKey(get.key); !valid.ok()) {
+      get.done(valid);
+      continue;
+    }
+    const ShardId shard = map.ShardOf(get.key);
+    std::vector<SmallGet>& group = by_shard[shard];
+    if (group.size() == kMaxGetsTogether) ReadTogether(router_, shard, std::exchange(group, {}));
+    group.push_back(std::move(get));
+  }
+  for (auto& [shard, group] : by_shard) ReadTogether(router_, shard, std::move(group));
 }
 
 void KvService::WriteOne(WriteKey write, const kv::v1::RequestId* id, Duration timeout,

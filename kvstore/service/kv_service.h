@@ -5,6 +5,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
+#include <vector>
 
 #include "cluster/operators/done.h"
 #include "kvstore/keyspace/limits.h"
@@ -26,6 +28,13 @@ struct ScanCaller {
   std::function<void(const absl::Status& status)> end;
 };
 
+// A linearizable get of a value up to ReadKeyBatch::kSmallValueBytes.
+struct SmallGet {
+  std::string key;
+  Duration timeout;
+  Done<kv::v1::GetResponse> done;
+};
+
 // The service is thread-safe and never blocks. The router must outlive it.
 class KvService {
  public:
@@ -36,6 +45,8 @@ class KvService {
   }
   // A larger value is not read, and the answer is kOutOfRange. Such a call is not counted, since another follows.
   void GetUpTo(size_t value_bytes, const kv::v1::GetRequest& request, Duration timeout, Done<kv::v1::GetResponse> done);
+  // Answers each get as GetUpTo does. Those of a shard that this node leads share a message to its replica.
+  void GetEach(std::vector<SmallGet> gets);
   void Set(const kv::v1::SetRequest& request, Duration timeout, Done<kv::v1::SetResponse> done);
   void Delete(const kv::v1::DeleteRequest& request, Duration timeout, Done<kv::v1::DeleteResponse> done);
   void List(const kv::v1::ListRequest& request, Duration timeout, Done<kv::v1::ListResponse> done);

@@ -18,7 +18,7 @@ namespace {
 constexpr size_t kMostUntaken = 24 << 20;
 // While answers are small, many reads are under way at once. So a value that turns out to be large is not read yet:
 // such reads take turns.
-constexpr size_t kSmallValue = 4 << 10;
+constexpr size_t kSmallValue = ReadKeyBatch::kSmallValueBytes;
 // A batch has at least so much room, whatever came before.
 constexpr size_t kExpectedOfBatch = 512 << 10;
 // The same for a write that returns a value. Unlike a read, it cannot be repeated if that turns out to be large.
@@ -201,16 +201,17 @@ Done<Response> KvSession::Into(uint64_t id, Response* (Answer::*field)(), const 
   };
 }
 
+TraceSpan KvSession::StartSpan(const Call& call) const {
+  // Clients send an empty call to learn the routes, and its error would look like a failure in a trace.
+  if (call.request_case() == Call::REQUEST_NOT_SET) return {};
+  return service_.router().tracer().StartRequest(caller_.traceparent, SessionSpanName(call));
+}
+
 void KvSession::Begin(const Call& call, Duration timeout) {
   const uint64_t id = call.id();
-  // Clients send an empty call to learn the routes, and its error would look like a failure in a trace.
-  const TraceSpan span = call.request_case() == Call::REQUEST_NOT_SET
-                             ? TraceSpan()
-                             : service_.router().tracer().StartRequest(caller_.traceparent, SessionSpanName(call));
+  const TraceSpan span = StartSpan(call);
   const TraceScope scope(span.ContextOr(caller_.traceparent));
   switch (call.request_case()) {
-    case Call::kGet:
-      return BeginGet(call, timeout, span);
     case Call::kSet:
       return service_.Set(call.set(), timeout, Into(id, &Answer::mutable_set, span));
     case Call::kDelete:
@@ -225,6 +226,7 @@ void KvSession::Begin(const Call& call, Duration timeout) {
       return service_.SetTtl(call.set_ttl(), timeout, Into(id, &Answer::mutable_set_ttl, span));
     case Call::kTxn:
       return service_.Txn(call.txn(), timeout, Into(id, &Answer::mutable_txn, span));
+    case Call::kGet:
     case Call::kCancel:
     case Call::REQUEST_NOT_SET:
       return Into(id, &Answer::mutable_get, span)(absl::InvalidArgumentError("the call has no request"));
@@ -236,33 +238,43 @@ bool KvSession::MayBeginRead(size_t expected) const {
   return ahead == 0 || ahead + expected <= budget_.limits.read_ahead_bytes;
 }
 
+std::optional<std::pair<KvSession::Call, Duration>> KvSession::TakeWaitingRead() {
+  ReleasableMutexLock lock(mutex_);
+  if (waiting_reads_.empty() || ended_) return std::nullopt;
+  const size_t expected = std::max(answer_size_, LeastExpectedOf(waiting_reads_.front()));
+  if (!MayBeginRead(expected)) {
+    // The reads under way go on when they end; without any, the caller has to take something first.
+    if (expected_ > 0 || std::exchange(waits_until_taken_, true)) return std::nullopt;
+    lock.Unlock();
+    ResumeReadsWhenTaken();
+    return std::nullopt;
+  }
+  Call call = std::move(waiting_reads_.front());
+  waiting_reads_.pop_front();
+  UnderWay& under_way = calls_[call.id()];
+  // A write must not begin after its caller has given up.
+  const Duration timeout =
+      under_way.writes ? under_way.deadline - service_.router().executor().Now() : TimeoutOf(call.timeout_ms());
+  if (timeout > absl::ZeroDuration()) expected_ += under_way.expected = expected;
+  return std::pair(std::move(call), timeout);
+}
+
 void KvSession::BeginReads() {
-  while (true) {
-    Call call;
-    Duration timeout;
-    {
-      MutexLock lock(mutex_);
-      if (waiting_reads_.empty() || ended_) return;
-      const size_t expected = std::max(answer_size_, LeastExpectedOf(waiting_reads_.front()));
-      if (!MayBeginRead(expected)) {
-        // The reads under way go on when they end; without any, the caller has to take something first.
-        if (expected_ > 0 || std::exchange(waits_until_taken_, true)) return;
-        break;
-      }
-      call = std::move(waiting_reads_.front());
-      waiting_reads_.pop_front();
-      UnderWay& under_way = calls_[call.id()];
-      // A write must not begin after its caller has given up.
-      timeout =
-          under_way.writes ? under_way.deadline - service_.router().executor().Now() : TimeoutOf(call.timeout_ms());
-      if (timeout > absl::ZeroDuration()) expected_ += under_way.expected = expected;
-    }
-    if (timeout > absl::ZeroDuration()) {
-      Begin(call, timeout);
-    } else {
+  std::vector<SmallGet> together;
+  while (auto next = TakeWaitingRead()) {
+    auto& [call, timeout] = *next;
+    if (timeout <= absl::ZeroDuration()) {
       Into(call.id(), &Answer::mutable_get, TraceSpan())(TooMuch("the earlier calls of this session took too long"));
+    } else if (call.has_get()) {
+      BeginGet(std::move(call), timeout, together);
+    } else {
+      Begin(call, timeout);
     }
   }
+  if (!together.empty()) service_.GetEach(std::move(together));
+}
+
+void KvSession::ResumeReadsWhenTaken() {
   caller_.when_taken([weak = weak_from_this()] {
     const std::shared_ptr<KvSession> self = weak.lock();
     if (self == nullptr) return;
@@ -274,21 +286,24 @@ void KvSession::BeginReads() {
   });
 }
 
-void KvSession::BeginGet(const Call& call, Duration timeout, const TraceSpan& span) {
-  size_t most = kMaxValueBytes;
-  {
-    MutexLock lock(mutex_);
-    if (answer_size_ <= kSmallValue) most = kSmallValue;
-  }
+void KvSession::BeginGet(Call call, Duration timeout, std::vector<SmallGet>& together) {
+  const TraceSpan span = StartSpan(call);
+  const TraceScope scope(span.ContextOr(caller_.traceparent));
+  ReleasableMutexLock lock(mutex_);
+  const bool expects_small_value = answer_size_ <= kSmallValue;
+  lock.Unlock();
   Done<kv::v1::GetResponse> done = Into(call.id(), &Answer::mutable_get, span);
-  if (most == kMaxValueBytes) return service_.Get(call.get(), timeout, std::move(done));
-  service_.GetUpTo(most, call.get(), timeout,
-                   [self = shared_from_this(), call, span,
-                    done = std::move(done)](absl::StatusOr<kv::v1::GetResponse> response) mutable {
-                     if (!absl::IsOutOfRange(response.status()) || !self->ReadAgain(call))
-                       return done(std::move(response));
-                     span.End();  // the second read has its own
-                   });
+  if (!expects_small_value) return service_.Get(call.get(), timeout, std::move(done));
+
+  kv::v1::GetRequest request = call.get();
+  auto finish = [self = shared_from_this(), call = std::move(call), span,
+                 done = std::move(done)](absl::StatusOr<kv::v1::GetResponse> response) mutable {
+    if (!absl::IsOutOfRange(response.status()) || !self->ReadAgain(call)) return done(std::move(response));
+    span.End();  // the second read has its own
+  };
+  // A shared message has neither a consistency nor a trace of its own.
+  if (request.has_consistency() || span) return service_.GetUpTo(kSmallValue, request, timeout, std::move(finish));
+  together.push_back({std::move(*request.mutable_key()), timeout, std::move(finish)});
 }
 
 bool KvSession::ReadAgain(const Call& call) {

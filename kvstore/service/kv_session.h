@@ -11,8 +11,11 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
+#include <utility>
+#include <vector>
 
 #include "actor/base/mutex.h"
 #include "actor/executor/end_of_turn.h"
@@ -83,10 +86,16 @@ class KvSession final : public EndOfTurnHook, public std::enable_shared_from_thi
   UnderWay Release(uint64_t id) TROUPE_REQUIRES(mutex_);
   // Whether there is room for the call, which then is under way.
   absl::Status Admit(const Call& call);
+  TraceSpan StartSpan(const Call& call) const;
+  // For any call but a get.
   void Begin(const Call& call, Duration timeout);
   bool MayBeginRead(size_t expected) const TROUPE_REQUIRES(mutex_);
+  // Takes the next waiting read, and its timeout, if its answer fits into what is read ahead of the caller.
+  std::optional<std::pair<Call, Duration>> TakeWaitingRead();
   void BeginReads();
-  void BeginGet(const Call& call, Duration timeout, const TraceSpan& span);
+  void ResumeReadsWhenTaken();
+  // Adds the get to `together` instead, if it can share a message with others.
+  void BeginGet(Call call, Duration timeout, std::vector<SmallGet>& together);
   // Lets a read whose value is large wait for its turn. Returns false if nobody waits for the value any more.
   bool ReadAgain(const Call& call);
   template <typename Response>

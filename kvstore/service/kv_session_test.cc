@@ -4,8 +4,12 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "actor/executor/turn.h"
+#include "kvstore/replica/commands/txn_rows.h"
 #include "kvstore/service/test_service.h"
 #include "proto/rpc_status.h"
 
@@ -147,6 +151,64 @@ TEST_F(KvSessionTest, LargeValuesTakeTurnsThoughSmallOnesCameBefore) {
   EXPECT_GT(answers_.size(), 100);
   EXPECT_LT(untaken_, 16 << 20);
   EXPECT_FALSE(end_.has_value());
+}
+
+// The keys share a tag, and so a message to their replica.
+class GroupedGetsTest : public KvSessionTest {
+ protected:
+  void SetUp() override {
+    Set("{t}small", "s").value();
+    // A new session reads one value at a time, until it has seen that they are small.
+    constexpr uint64_t kFirstGets = 50;
+    for (uint64_t id = 1; id <= kFirstGets; ++id) AddGet(id, "{t}small");
+    session_->Take(std::exchange(request_, {}));
+    AwaitAnswers(kFirstGets);
+    answers_.clear();
+  }
+  void AddGet(uint64_t id, const std::string& key, uint32_t timeout_ms = 0) {
+    auto& call = *request_.add_calls();
+    call.set_id(id);
+    call.set_timeout_ms(timeout_ms);
+    call.mutable_get()->set_key(key);
+  }
+};
+
+TEST_F(GroupedGetsTest, EachHasItsOwnValueOrError) {
+  const std::string large(100'000, 'x');
+  Set("{t}large", large).value();
+  AddGet(1, "{t}missing");
+  AddGet(2, "{t}large");
+  AddGet(3, "");
+  for (uint64_t id = 4; id <= 100; ++id) AddGet(id, "{t}small");
+  session_->Take(request_);
+  AwaitAnswers(100);
+  EXPECT_TRUE(absl::IsNotFound(ErrorOf(1)));
+  EXPECT_EQ(answers_.at(2).get().value(), large);
+  EXPECT_TRUE(absl::IsInvalidArgument(ErrorOf(3)));
+  for (uint64_t id = 4; id <= 100; ++id) EXPECT_EQ(answers_.at(id).get().value(), "s");
+}
+
+TEST_F(GroupedGetsTest, ALockedKeyDelaysOnlyItsOwnGetsEachUntilItsOwnTimeout) {
+  const ShardId shard = map_.ShardOf("{t}");
+  const auto send = [&](std::vector<WriteKey> writes, TxnPart::Phase phase) {
+    const TxnPart part{.phase = phase, .attempt = TxnAttempt{.home = shard}.Name(), .verdict = {.succeeded = true}};
+    router_.WritePart(shard, {.writes = std::move(writes), .part = std::make_shared<TxnPart>(part)}, absl::Seconds(1))
+        .Then([](const auto& outcomes) { EXPECT_EQ(outcomes.status(), absl::OkStatus()); });
+    simulator_.RunFor(absl::Milliseconds(100));
+  };
+  send({{"{t}locked", "new"}}, TxnPart::Phase::kLock);
+  AddGet(1, "{t}small");
+  AddGet(2, "{t}locked", /*timeout_ms=*/1000);
+  AddGet(3, "{t}locked", /*timeout_ms=*/9000);
+  session_->Take(request_);
+  simulator_.RunFor(absl::Milliseconds(100));
+  ASSERT_EQ(answers_.size(), 1);
+  EXPECT_EQ(answers_.at(1).get().value(), "s");
+  AwaitAnswers(2);
+  EXPECT_FALSE(ErrorOf(2).ok());
+  send({}, TxnPart::Phase::kFinish);
+  AwaitAnswers(3);
+  EXPECT_EQ(answers_.at(3).get().value(), "new");
 }
 
 TEST_F(KvSessionTest, WritesThatReturnValuesWaitForTheCallerButNotBeyondTheirTimeout) {

@@ -484,11 +484,20 @@ Future<ScanResult> Router::Barrier(ShardId shard, BarrierStep step, uint64_t vie
   return AskHolderOrLeader(shard, view, step, timeout);
 }
 
-Future<std::vector<WriteOutcome>> Router::WriteLocally(ShardId shard, WriteKeys request, Duration timeout) {
+template <typename M>
+Future<ResultOf<M>> Router::AskLocalLeader(ShardId shard, M message, Duration timeout) {
   Routes::Tried tried;
   const absl::StatusOr<Routes::Target> leader = routes_.Find(shard, tried);
-  if (leader.ok() && leader->here) return leader->address.Ask(std::move(request), timeout);
-  return ResolvedFuture<std::vector<WriteOutcome>>(absl::UnavailableError("another node leads; nothing was done"));
+  if (leader.ok() && leader->here) return leader->address.Ask(std::move(message), timeout);
+  return ResolvedFuture<ResultOf<M>>(absl::UnavailableError("another node leads; nothing was done"));
+}
+
+Future<KeyReadings> Router::ReadLocally(ShardId shard, ReadKeyBatch batch, Duration timeout) {
+  return AskLocalLeader(shard, std::move(batch), timeout);
+}
+
+Future<std::vector<WriteOutcome>> Router::WriteLocally(ShardId shard, WriteKeys request, Duration timeout) {
+  return AskLocalLeader(shard, std::move(request), timeout);
 }
 
 Future<ChangePage> Router::Changes(ShardId shard, ReadChanges read, Duration timeout) {

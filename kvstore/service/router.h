@@ -50,6 +50,8 @@ class Router {
   // Up to kMaxBatchKeys keys, which may be anywhere. Those of a shard go in one message, with the freshness of the
   // first. It fails if any shard does, also with StuckLockError.
   Future<KeyReadings> ReadEach(std::vector<ReadKey> reads, Duration timeout);
+  // Only through this node's replica, without retries: kUnavailable if another node leads.
+  Future<KeyReadings> ReadLocally(ShardId shard, ReadKeyBatch batch, Duration timeout);
   // All keys are in one bucket, as those with one tag are. So no split can part them.
   Future<std::vector<WriteOutcome>> Write(WriteKeys request, Duration timeout);
   // All keys are in this shard. If the request's ID is from an earlier pass, see OutcomesOfPart (shard_steps.h).
@@ -131,6 +133,8 @@ class Router {
   template <typename M>
   Future<ResultOf<M>> AskShard(ShardId shard, M message, Duration timeout, AtSplit at_split = AtSplit::kFail,
                                std::shared_ptr<void> id = nullptr);
+  template <typename M>
+  Future<ResultOf<M>> AskLocalLeader(ShardId shard, M message, Duration timeout);
   // Asks one copy after the other; if none is new enough, the leader.
   template <typename M>
   Future<ResultOf<M>> AskAnyCopy(ShardId shard, M message, Duration timeout, AtSplit at_split = AtSplit::kFail);

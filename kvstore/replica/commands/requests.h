@@ -115,6 +115,8 @@ struct ReadKeyBatch {
   std::vector<ReadKey> reads;
   Freshness freshness = {};
   std::string traceparent = {};
+  // If false, the batch fails as soon as one of its keys is locked. This is not sent to other nodes.
+  bool waits_for_locks = true;
 };
 
 // The part that a WriteKey has in a transaction (transaction.h). Any but the default needs cluster version 8.

@@ -35,6 +35,11 @@ void LockedReads::TakeFrom(ReadBatch& batch) {
   if (locks_.rows() == 0) return;
   RejectIfStuck(batch.key_batches);
   const uint64_t horizon = locks_.changes();
+  std::erase_if(batch.key_batches, [&](auto& read) {
+    if (read.first.waits_for_locks || !MustWait(read.first, horizon)) return false;
+    read.second(LockedError(shard_));
+    return true;
+  });
   const auto take = [&](auto list, size_t& count, size_t limit) {
     std::erase_if(batch.*list, [&](auto& read) {
       if (!MustWait(read.first, horizon)) return false;

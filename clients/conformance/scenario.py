@@ -44,16 +44,17 @@ class SharedCluster:
         self._owner.addCleanup(driver.kill)
         return driver
 
-    def start_driver(self, endpoints, profile=SDK, **credentials):
+    def start_driver(self, endpoints, profile=SDK, endpoints_only=True, **credentials):
+        """Many scenarios put a proxy in front of a node, so by default the client must not bypass its endpoints."""
         driver = self.launch(profile)
-        driver.call("connect", endpoints=endpoints, **credentials)
+        driver.call("connect", endpoints=endpoints, endpoints_only=endpoints_only, **credentials)
         return driver
 
     def driver(self, first, profile=SDK):
         """The shared driver whose first endpoint is the node with this index."""
         key = (first, *profile.command)
         if key not in self._drivers or not self._drivers[key].running():
-            self._drivers[key] = self.start_driver(self.endpoints(first, profile), profile)
+            self._drivers[key] = self.start_driver(self.endpoints(first, profile), profile, endpoints_only=False)
         return self._drivers[key]
 
     def restart(self, index):

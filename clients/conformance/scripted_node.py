@@ -4,6 +4,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import json
+import queue
 import threading
 import time
 from collections.abc import Iterator
@@ -60,6 +61,9 @@ class ScriptedNode(grpc.GenericRpcHandler):
         self.health = {"": True, KV_SERVICE: True, MAJORITY: True}
         # If it is set, GetLimits reports it, and is neither scripted nor recorded.
         self.cluster_version: int | None = None
+        self.has_sessions = True
+        # If they are set, each answer in a session comes with them.
+        self.routes: kv_pb2.Routes | None = None
         # Set when the client cancels a call that has stayed open.
         self.cancelled = threading.Event()
         self._ending: concurrent.futures.Future[grpc.StatusCode] = concurrent.futures.Future()
@@ -98,7 +102,7 @@ class ScriptedNode(grpc.GenericRpcHandler):
         return self._calls[min(len(self.requests), len(self._calls)) - 1]
 
     def _start_grpc(self) -> int:
-        server = grpc.server(concurrent.futures.ThreadPoolExecutor(4), handlers=[self])
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(8), handlers=[self])
         port = server.add_insecure_port("127.0.0.1:0")
         server.start()
         self._cleanup.callback(lambda: server.stop(None).wait())
@@ -106,7 +110,7 @@ class ScriptedNode(grpc.GenericRpcHandler):
 
     def service(self, handler_call_details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler | None:
         name = handler_call_details.method.rpartition("/")[2]
-        if name == "Session":
+        if name == "Session" and self.has_sessions:
             return grpc.stream_stream_rpc_method_handler(self._serve_session, kv_pb2.SessionRequest.FromString)
         if name == "Host":
             return grpc.stream_stream_rpc_method_handler(self._serve_host, REQUESTS[name].FromString)
@@ -135,15 +139,36 @@ class ScriptedNode(grpc.GenericRpcHandler):
             self.requests.append(request)
 
     def _serve_session(self, requests: Iterator[Any], _: grpc.ServicerContext) -> Iterator[bytes]:
-        for request in requests:
-            yield kv_pb2.SessionResponse(answers=map(self._answer, request.calls)).SerializeToString()
+        """Each call has a thread, so that its pauses do not hold up the others."""
+        responses: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
 
-    def _answer(self, call: Any) -> dict[str, Any]:
-        kind = call.WhichOneof("request")
-        *pauses, last = self._steps(getattr(call, kind), call.timeout_ms / 1000)
+        def answer(call: Any, steps: list[Step]) -> None:
+            response = kv_pb2.SessionResponse(answers=[self._answer(call, steps)], routes=self.routes)
+            responses.put(response.SerializeToString())
+
+        def receive() -> None:
+            with contextlib.suppress(grpc.RpcError):  # the client has gone
+                for call in (call for request in requests for call in request.calls):
+                    if call.HasField("cancel"):
+                        self.cancelled.set()
+                    else:
+                        threading.Thread(target=answer, args=(call, self._steps_of_call(call)), daemon=True).start()
+            responses.put(None)
+
+        threading.Thread(target=receive, daemon=True).start()
+        return iter(responses.get, None)
+
+    def _steps_of_call(self, call: Any) -> list[Step]:
+        if kind := call.WhichOneof("request"):
+            return self._steps(getattr(call, kind), call.timeout_ms / 1000)
+        # A client sends a call without a request to get the routes.
+        return [grpc.StatusCode.INVALID_ARGUMENT]
+
+    def _answer(self, call: Any, steps: list[Step]) -> dict[str, Any]:
+        *pauses, last = steps
         time.sleep(sum(pauses))
         if isinstance(last, Message):
-            return {"id": call.id, kind: last}
+            return {"id": call.id, call.WhichOneof("request"): last}
         return {"id": call.id, "error": encode_status(last or self._ending.result())}
 
     def _start_websocket(self) -> int:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 import node
 
 FEATURES = {"watch", "txn", "get_many", "scan", "locks", "hosting", "client_certificates", "environment",
-            "credential_files", "consume", "batches", "retention", "jobs"}
+            "credential_files", "consume", "batches", "retention", "jobs", "routing", "unary_fallback"}
 PYTHON_SDK = os.path.join(node.RUNFILES, "clients/python")
 
 

@@ -61,3 +61,4 @@ grep -q '=> git.example.com/troupe.git/clients/go v' go.mod
 go build -o "$target/" ./driver ./example
 test -s tally/tally_test.go
 go test ./tally
+echo '{"lacks": ["unary_fallback"]}' >"$target/driver.json"

@@ -31,7 +31,7 @@ cp "$sdk"/dist/conformance/{commands,counter,driver,page,values}.js .
 cp node_modules/@troupe/client/dist/troupe.js site/
 awk '/^```/ { inside = $0 == "```html"; next } inside' "$sdk/README.md" >site/example.html
 echo '{"transport": "websocket", "sends_origin": true,
-       "lacks": ["client_certificates", "environment", "credential_files"]}' >driver-browser.json
+       "lacks": ["client_certificates", "environment", "credential_files", "routing"]}' >driver-browser.json
 
 # All examples of the guide must compile against the installed package. The first is a program, and the others use its
 # imports and its client. Those under the two headings below are a test, which runs.

@@ -28,6 +28,7 @@ type command struct {
 	Stream    int
 
 	Endpoints       []string
+	EndpointsOnly   bool `json:"endpoints_only"`
 	Spread          bool
 	Token, CA, Cert string
 	TokenFile       string `json:"token_file"`
@@ -161,9 +162,8 @@ func describe(err error) object {
 }
 
 func (d *driver) connect(c command) (object, error) {
-	// Scenarios put a proxy in front of a node, and expect that nothing bypasses it.
 	config := troupe.Config{
-		Endpoints: c.Endpoints, EndpointsOnly: true, OrderedEndpoints: !c.Spread,
+		Endpoints: c.Endpoints, EndpointsOnly: c.EndpointsOnly, OrderedEndpoints: !c.Spread,
 		Token: c.Token, TokenFile: c.TokenFile, Timeout: 30 * time.Second,
 	}
 	if c.CA != "" {

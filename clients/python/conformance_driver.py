@@ -425,6 +425,7 @@ class Driver:
             token=c.get("token"),
             token_file=c.get("token_file"),
             spread=bool(c.get("spread") or "endpoints" not in c),
+            endpoints_only=bool(c.get("endpoints_only")),
         )
         self.cleanup.push_async_callback(self.invoke, self.client.close)
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from ._connection import Connection, Rpc, time_left
 from ._encoding import BadValueError, Data, Duration, to_bytes, to_millis
+from ._key_calls import KeyCalls, KeyRpc
 from ._proto import kv_pb2
 from ._retry import UNANSWERED, Failure, Retry
 from .errors import (
@@ -18,8 +19,9 @@ from .errors import (
     error_for,
 )
 
+# It stays unary. In a session, a node runs only a few of these at once, and makes single gets wait behind them.
 BATCH_GET = Rpc("/troupe.kv.v1.KvService/BatchGet", kv_pb2.BatchGetResponse)
-_BATCH_WRITE = Rpc("/troupe.kv.v1.KvService/BatchWrite", kv_pb2.BatchWriteResponse, Retry.WRITE)
+_BATCH_WRITE = KeyRpc("/troupe.kv.v1.KvService/BatchWrite", kv_pb2.BatchWriteResponse, Retry.WRITE, kind="batch_write")
 _DELETE_RANGE = Rpc("/troupe.kv.v1.KvService/DeleteRange", kv_pb2.DeleteRangeResponse, Retry.WRITE)
 
 _MAX_KEY_BYTES = 4096
@@ -110,7 +112,7 @@ def _write(write: Put | Delete, field: str) -> kv_pb2.BatchWriteRequest.Write:
 
 
 async def write_each(
-    connection: Connection, writes: Iterable[Put | Delete], timeout: Duration | None
+    calls: KeyCalls, writes: Iterable[Put | Delete], timeout: Duration | None
 ) -> list[int | TroupeError]:
     """While a shard has not answered, the whole request is retried. Its ID keeps the others from applying it twice."""
     request = kv_pb2.BatchWriteRequest(
@@ -139,7 +141,7 @@ async def write_each(
         return max(failures, key=lambda each: each.in_doubt, default=None)
 
     try:
-        await connection.write(_BATCH_WRITE, request, timeout, check=collect)
+        await calls.write(_BATCH_WRITE, request.writes[0].key, request, timeout, check=collect)
     except TroupeError as error:
         if not results:
             raise

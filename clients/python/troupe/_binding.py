@@ -16,8 +16,13 @@ class ClusterBinding:
         self.id = ""
         self._answers = dict.fromkeys(endpoints, "")
 
+    def last_answer(self, endpoint: str) -> str:
+        """The cluster that has last answered there, or an empty string."""
+        return self._answers.get(endpoint, "")
+
     def observe(self, endpoint: str, cluster: str) -> None:
-        if not cluster or self._answers[endpoint] == cluster:
+        """Only the answers of endpoints count, and not those at other addresses that the nodes advertise."""
+        if not cluster or endpoint not in self._answers or self._answers[endpoint] == cluster:
             return
         self._answers[endpoint] = cluster
         self.id = self.id or cluster
@@ -37,7 +42,8 @@ class BoundChannel:
 
     def __init__(self, channel: Channel, endpoint: str, binding: ClusterBinding) -> None:
         self._channel, self._endpoint, self._binding = channel, endpoint, binding
-        self.connect, self.is_congested, self.close = channel.connect, channel.is_congested, channel.close
+        self.connect, self.close = channel.connect, channel.close
+        self.is_congested, self.is_transferring = channel.is_congested, channel.is_transferring
 
     async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> bytes:
         with self._observing_errors():

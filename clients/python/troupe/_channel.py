@@ -206,6 +206,10 @@ class Channel:
         probe = self._probe()
         return probe is not None and bool(await probe.code() == grpc.StatusCode.DEADLINE_EXCEEDED)
 
+    async def is_transferring(self) -> bool:
+        """Whether a large message is under way. Unlike `is_congested`, this does not wait for the node."""
+        return self._liveness.has_partial_message()
+
     def _probe(self) -> Any:
         """Starts a small call, which need not be awaited. Returns None without a connection."""
         if self._channel.get_state() != grpc.ChannelConnectivity.READY:

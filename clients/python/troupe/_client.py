@@ -35,6 +35,9 @@ class AsyncClient(KeyValue):
     `spread=False` at the first. Without endpoints, it uses $TROUPE_ENDPOINT, or else 127.0.0.1:7101, and the CLI's
     variables for TLS and tokens. `timeout` is the default for each call, including its retries. `name` is the address
     for direct messages, and appears in listings. A duration is a number of seconds or a timedelta.
+
+    Key requests go to the leader of their shard, at the address that it advertises. With `endpoints_only`, the client
+    connects only to its endpoints. Without endpoints, $TROUPE_ENDPOINTS_ONLY can set that too.
     """
 
     def __init__(
@@ -47,13 +50,15 @@ class AsyncClient(KeyValue):
         name: str = "",
         token_file: FileName | None = None,
         spread: bool = True,
+        endpoints_only: bool = False,
     ) -> None:
         if endpoints is None:
             endpoints = os.environ.get("TROUPE_ENDPOINT") or "127.0.0.1:7101"
+            endpoints_only = endpoints_only or os.environ.get("TROUPE_ENDPOINTS_ONLY") in ("true", "1")
             credentials = Credentials.from_environment(tls, token, token_file)
         else:
             credentials = Credentials(tls, token, token_file)
-        super().__init__(Connection(endpoints, credentials, to_seconds(timeout, "timeout"), spread))
+        super().__init__(Connection(endpoints, credentials, to_seconds(timeout, "timeout"), spread), endpoints_only)
         self._name = name
         self._publisher = _pubsub.Publisher(self._connection)
         self._appender = Appender(self._connection)

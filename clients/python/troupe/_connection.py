@@ -1,6 +1,7 @@
 """Channels to the nodes, and unary calls with deadlines, retries and failover."""
 
 import asyncio
+import contextlib
 import dataclasses
 import math
 import random
@@ -33,6 +34,8 @@ from .errors import (
 R = TypeVar("R")
 # Finds a failure inside a response, which then counts as that of the attempt.
 Check = Callable[[R], Failure | None]
+# Makes an attempt in the session with an endpoint. None means that nothing was done, and a unary call should follow.
+Streamer = Callable[[int], Awaitable[R | Failure | None]]
 
 # A channel that cannot connect is replaced after this time, since gRPC waits ever longer to look up an unknown name.
 _MIN_CHANNEL_AGE = 1.0
@@ -65,6 +68,45 @@ class Rpc(Generic[R]):
 
 
 _GET_LIMITS = Rpc("/troupe.kv.v1.KvService/GetLimits", kv_pb2.GetLimitsResponse)
+
+
+class Attempts(Generic[R]):
+    """The time limits of one call, and what its failed attempts have shown."""
+
+    def __init__(self, rpc: Rpc[R], request: Any, budget: float, check: Check[R] | None) -> None:
+        if budget == math.inf:
+            raise InvalidArgumentError("the timeout must be a finite number of seconds")
+        self.rpc, self.request, self._check = rpc, request, check
+        has_id = hasattr(request, "request_id") and request.HasField("request_id")
+        self.budget = min(budget, _MAX_RETRY_TIME) if has_id else budget
+        self.deadline = time.monotonic() + self.budget
+        # The monotonic clock stands still while the machine is suspended, but the cluster's does not.
+        self.id_expires = time.time() + _MAX_RETRY_TIME if has_id else math.inf
+        # A node that gives up answers shortly before the deadline. A retry would only replace its error by a timeout.
+        self.last_start = self.deadline - min(self.budget / 5, 0.5)
+        # The error of the first attempt that may have taken effect.
+        self.doubt: TroupeError | None = None
+        # Whether an attempt was left open beside the later ones. It may take effect too.
+        self.hedged = False
+        # The latest failure that says something about the cluster.
+        self.failure: Failure | None = None
+
+    def record(self, result: R | Failure) -> R | Failure:
+        """Returns the result of the attempt, which is a failure too if the check finds one in the response."""
+        if self._check and not isinstance(result, Failure):
+            result = self._check(result) or result
+        if isinstance(result, Failure):
+            # What a node has answered, such as a lost quorum, says more than another node's refused connection.
+            if result.connected or self.failure is None or not self.failure.connected:
+                self.failure = result
+            if result.in_doubt and self.rpc.retry is not Retry.READ:
+                self.doubt = self.doubt or result.error
+        return result
+
+    def conclude(self, result: R | Failure) -> R:
+        if isinstance(result, Failure):
+            raise final_error(self.rpc.path, result, self.doubt)
+        return result
 
 
 @dataclasses.dataclass(eq=False)
@@ -104,7 +146,7 @@ class Connection:
         self.credentials = credentials
         self.timeout = timeout
         self._spread = spread
-        self._binding = ClusterBinding(self.endpoints)
+        self.binding = ClusterBinding(self.endpoints)
         self._closed = False
         self._cluster_version = 0
         self._start_over()
@@ -118,7 +160,7 @@ class Connection:
         self._current: dict[int, Link] = {}
         self._links: set[Link] = set()
         self._spare: Connection | None = None
-        self._ids = RequestIds()
+        self.request_ids = RequestIds()
         self._tasks: set[asyncio.Task[None]] = set()
         # The `stop` methods of the services that run handlers.
         self.service_stops: set[Callable[[], Awaitable[None]]] = set()
@@ -192,7 +234,7 @@ class Connection:
         self.check_open()
         if self._spare is None:
             self._spare = Connection(self.endpoints, self.credentials, self.timeout, spread=False)
-            self._spare._binding = self._binding
+            self._spare.binding = self.binding
             self.spawn(expire(self._spare))
         return self._spare
 
@@ -238,11 +280,31 @@ class Connection:
         link.users -= 1
         self._close_if_unused(link)
 
-    def _replace(self, node: int) -> Link:
+    @contextlib.asynccontextmanager
+    async def borrow(self, node: int) -> AsyncIterator[BoundChannel]:
+        """The connected channel to an endpoint, which stays open during the block."""
+        link = await self.channel(node, math.inf)
+        try:
+            yield link.channel
+        finally:
+            self.release(link)
+
+    @contextlib.asynccontextmanager
+    async def dial(self, address: str) -> AsyncIterator[BoundChannel]:
+        """A channel to any node, which is closed after the block. It connects with its first call."""
+        channel = self._new_channel(address)
+        try:
+            yield channel
+        finally:
+            await channel.close()
+
+    def _new_channel(self, address: str) -> BoundChannel:
         Connection._grpc_was_used = True
-        old, pem = self._current.get(node), self.credentials.pem
-        endpoint = self.endpoints[node]
-        link = self._current[node] = Link(BoundChannel(self._channel_type(endpoint, pem), endpoint, self._binding), pem)
+        return BoundChannel(self._channel_type(address, self.credentials.pem), address, self.binding)
+
+    def _replace(self, node: int) -> Link:
+        old = self._current.get(node)
+        link = self._current[node] = Link(self._new_channel(self.endpoints[node]), self.credentials.pem)
         self._links.add(link)
         if old:
             self._close_if_unused(old)
@@ -257,11 +319,8 @@ class Connection:
             self.spawn(close())
 
     async def _serves(self, node: int) -> bool:
-        link = await self.channel(node, math.inf)
-        try:
-            response = await link.channel.call("/grpc.health.v1.Health/Check", _CHECK_MAJORITY, _ATTEMPT_TIMEOUT, ())
-        finally:
-            self.release(link)
+        async with self.borrow(node) as channel:
+            response = await channel.call("/grpc.health.v1.Health/Check", _CHECK_MAJORITY, _ATTEMPT_TIMEOUT, ())
         return response == _SERVING
 
     async def while_serving(self, node: int, patience: float, work: Awaitable[None]) -> None:
@@ -282,12 +341,10 @@ class Connection:
             )
         return time_left(deadline)
 
-    async def write(
-        self, rpc: Rpc[R], request: Any, timeout: Duration | None, *, hold: float = 0, check: Check[R] | None = None
-    ) -> R:
+    async def write(self, rpc: Rpc[R], request: Any, timeout: Duration | None, *, hold: float = 0) -> R:
         """Calls with a new request ID."""
-        with self._ids.assign(request.request_id):
-            return await self.call(rpc, request, timeout, hold=hold, check=check)
+        with self.request_ids.assign(request.request_id):
+            return await self.call(rpc, request, timeout, hold=hold)
 
     async def pages(self, rpc: Rpc[R], request: Any, timeout: Duration | None) -> AsyncIterator[R]:
         """Follows `next_page_token`. `timeout` applies to each page."""
@@ -302,49 +359,33 @@ class Connection:
         self, rpc: Rpc[R], request: Any, timeout: Duration | None, *, hold: float = 0, check: Check[R] | None = None
     ) -> R:
         """`hold` is the time that a healthy node may take on purpose before it answers."""
-        budget = self.budget(timeout)
-        if budget == math.inf:
-            raise InvalidArgumentError("the timeout must be a finite number of seconds")
-        has_id = hasattr(request, "request_id") and request.HasField("request_id")
-        if has_id:
-            budget = min(budget, _MAX_RETRY_TIME)
-        deadline = time.monotonic() + budget
-        # The monotonic clock stands still while the machine is suspended, but the cluster's does not.
-        id_expires = time.time() + _MAX_RETRY_TIME if has_id else math.inf
-        # A node that gives up answers shortly before the deadline. A retry would only replace its error by a timeout.
-        last_start = deadline - min(budget / 5, 0.5)
-        doubt: TroupeError | None = None
-        failure: Failure | None = None
+        attempts = Attempts(rpc, request, self.budget(timeout), check)
+        return attempts.conclude(await self.retry(attempts, hold=hold))
+
+    async def retry(self, attempts: Attempts[R], *, hold: float = 0, stream: Streamer[R] | None = None) -> R | Failure:
+        """Tries the endpoints in turn. Returns the response, or the failure that the call should report."""
+        rpc, request = attempts.rpc, attempts.request
         node = self.node
         for attempt, pause in enumerate(pauses(len(self.endpoints))):
             limit = _ATTEMPT_TIMEOUT * (1 + attempt // len(self.endpoints))
-            result = await self._attempt(node, rpc, request, deadline, hold, limit, id_expires if doubt else math.inf)
-            if check and not isinstance(result, Failure):
-                result = check(result) or result
-            if not isinstance(result, Failure):
+            result = attempts.record(await self._attempt(node, attempts, hold, limit, stream))
+            if not isinstance(result, Failure) or not result.transient:
                 return result
-            # What a node has answered, such as a lost quorum, says more than another node's refused connection.
-            if result.connected or failure is None or not failure.connected:
-                failure = result
             not_durable = rpc.retry is Retry.ACTOR and request.retry and result.error.reason == "CONNECTION_LOST"
-            if result.in_doubt and rpc.retry is not Retry.READ:
-                doubt = doubt or result.error
-                if rpc.retry is Retry.ACTOR:
-                    request.retry = True
-            if not result.transient:
-                break
+            if result.in_doubt and rpc.retry is Retry.ACTOR:
+                request.retry = True
             self.avoid(node)
             node = (node + 1) % len(self.endpoints)
-            if not_durable or (doubt and rpc.retry is Retry.NEVER) or time.monotonic() >= last_start:
+            if not_durable or (attempts.doubt and rpc.retry is Retry.NEVER) or time.monotonic() >= attempts.last_start:
                 break
-            await asyncio.sleep(min(pause, last_start - time.monotonic()))
-        assert failure is not None
-        raise final_error(rpc.path, failure, doubt)
+            await asyncio.sleep(min(pause, attempts.last_start - time.monotonic()))
+        assert attempts.failure is not None
+        return attempts.failure
 
     async def _attempt(
-        self, node: int, rpc: Rpc[R], request: Any, deadline: float, hold: float, limit: float, send_before: float
+        self, node: int, attempts: Attempts[R], hold: float, limit: float, stream: Streamer[R] | None
     ) -> R | Failure:
-        """`send_before` is a time of the wall clock, and `deadline` one of the monotonic clock."""
+        rpc, request, deadline = attempts.rpc, attempts.request, attempts.deadline
         try:
             link = await self.channel(node, deadline - time.monotonic())
         except UnavailableError as error:
@@ -354,9 +395,11 @@ class Connection:
         # The files may have changed while it was connecting.
         version = self.credentials.version if link.pem == self.credentials.pem else -1
         try:
-            if time.time() > send_before:
+            if (attempts.doubt or attempts.hedged) and time.time() > attempts.id_expires:
                 late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
                 return Failure(late, transient=False)
+            if stream and (result := await self._watchdog.guard(node, hold, limit, stream(node))) is not None:
+                return result
             watched = hold < math.inf and not rpc.path.startswith(_URGENT_SERVICES)
             timeout = min(hold + (math.inf if watched else limit), deadline - time.monotonic())
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.

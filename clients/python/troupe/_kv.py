@@ -2,12 +2,14 @@
 
 import contextlib
 import dataclasses
+import itertools
 from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import Any, Literal
 
 from ._batches import BATCH_GET, Delete, Put, batch_key, delete_range, get_each, to_condition, write_each
 from ._connection import Connection, Rpc
 from ._encoding import Data, Duration, to_bytes, to_millis
+from ._key_calls import KeyCalls, KeyRpc
 from ._proto import coordination_pb2, kv_pb2
 from ._retry import Retry
 from ._scan import scan_responses
@@ -15,13 +17,13 @@ from ._streams import AsyncFeed, Stream, start
 from .errors import FailedPreconditionError, InvalidArgumentError, NotFoundError, TroupeError
 from .txn import Compare, Operation, OperationResult, TxnResult
 
-_GET = Rpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse)
+_GET = KeyRpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse, kind="get")
 _LIST = Rpc("/troupe.kv.v1.KvService/List", kv_pb2.ListResponse)
-_SET = Rpc("/troupe.kv.v1.KvService/Set", kv_pb2.SetResponse, Retry.WRITE)
-_DELETE = Rpc("/troupe.kv.v1.KvService/Delete", kv_pb2.DeleteResponse, Retry.WRITE)
-_INCREMENT = Rpc("/troupe.kv.v1.KvService/Increment", kv_pb2.IncrementResponse, Retry.WRITE)
-_SET_TTL = Rpc("/troupe.kv.v1.KvService/SetTtl", kv_pb2.SetTtlResponse, Retry.WRITE)
-_TXN = Rpc("/troupe.kv.v1.KvService/Txn", kv_pb2.TxnResponse, Retry.WRITE)
+_SET = KeyRpc("/troupe.kv.v1.KvService/Set", kv_pb2.SetResponse, Retry.WRITE, kind="set")
+_DELETE = KeyRpc("/troupe.kv.v1.KvService/Delete", kv_pb2.DeleteResponse, Retry.WRITE, kind="delete")
+_INCREMENT = KeyRpc("/troupe.kv.v1.KvService/Increment", kv_pb2.IncrementResponse, Retry.WRITE, kind="increment")
+_SET_TTL = KeyRpc("/troupe.kv.v1.KvService/SetTtl", kv_pb2.SetTtlResponse, Retry.WRITE, kind="set_ttl")
+_TXN = KeyRpc("/troupe.kv.v1.KvService/Txn", kv_pb2.TxnResponse, Retry.WRITE, kind="txn")
 _WATCH = Rpc("/troupe.kv.v1.WatchService/Watch", coordination_pb2.WatchResponse)
 
 _EventType = Literal["put", "delete", "expire"]
@@ -109,17 +111,25 @@ def _keys(keys: Iterable[Data]) -> list[bytes]:
     return [batch_key(key, f"keys[{i}]") for i, key in enumerate(keys)]
 
 
+def _first_key(request: kv_pb2.TxnRequest) -> bytes:
+    """A transaction goes to the leader of this key's shard."""
+    operations = itertools.chain(request.success, request.failure)
+    steps = (getattr(each, kind) for each in operations if (kind := each.WhichOneof("kind")))
+    return next((each.key for each in itertools.chain(request.compare, steps)), b"")
+
+
 class KeyValue:
     """The calls of AsyncClient that concern keys. Keys and values are bytes; a str is encoded as UTF-8."""
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: Connection, endpoints_only: bool) -> None:
         self._connection = connection
+        self._key_calls = KeyCalls(connection, endpoints_only)
 
     async def get(self, key: Data, *, timeout: Duration | None = None) -> Entry | None:
         """A linearizable read. Returns None if the key does not exist."""
         request = kv_pb2.GetRequest(key=to_bytes(key, "key"))
         try:
-            return _entry(request.key, await self._connection.call(_GET, request, timeout))
+            return _entry(request.key, await self._key_calls.call(_GET, request.key, request, timeout))
         except NotFoundError:
             return None
 
@@ -150,7 +160,7 @@ class KeyValue:
 
         Returns for each the key's new version, 0 after a Delete, or an error.
         """
-        return await write_each(self._connection, writes, timeout)
+        return await write_each(self._key_calls, writes, timeout)
 
     async def set(
         self,
@@ -172,7 +182,7 @@ class KeyValue:
             lease=lease,
             condition=to_condition(if_exists, if_version, if_value),
         )
-        return (await self._connection.write(_SET, request, timeout)).version
+        return (await self._key_calls.write(_SET, request.key, request, timeout)).version
 
     async def delete(
         self,
@@ -187,7 +197,7 @@ class KeyValue:
         request = kv_pb2.DeleteRequest(
             key=to_bytes(key, "key"), condition=to_condition(if_exists, if_version, if_value)
         )
-        return (await self._connection.write(_DELETE, request, timeout)).deleted
+        return (await self._key_calls.write(_DELETE, request.key, request, timeout)).deleted
 
     async def delete_prefix(self, prefix: Data, *, all_keys: bool = False, timeout: Duration | None = None) -> int:
         """Deletes the keys that begin with `prefix`, and returns their number. An empty prefix needs `all_keys`.
@@ -201,12 +211,12 @@ class KeyValue:
     ) -> int:
         """Adds to a decimal value, and returns the sum. `ttl` applies only if the key is new."""
         request = kv_pb2.IncrementRequest(key=to_bytes(key, "key"), by=by, ttl_ms=to_millis(ttl))
-        return (await self._connection.write(_INCREMENT, request, timeout)).value
+        return (await self._key_calls.write(_INCREMENT, request.key, request, timeout)).value
 
     async def set_ttl(self, key: Data, ttl: Duration | None, *, timeout: Duration | None = None) -> int:
         """Returns the key's new version. With None, the key no longer expires."""
         request = kv_pb2.SetTtlRequest(key=to_bytes(key, "key"), ttl_ms=to_millis(ttl))
-        return (await self._connection.write(_SET_TTL, request, timeout)).version
+        return (await self._key_calls.write(_SET_TTL, request.key, request, timeout)).version
 
     async def list(
         self,
@@ -277,7 +287,7 @@ class KeyValue:
     ) -> TxnResult:
         """Atomically runs `success` if all comparisons hold, and otherwise `failure`. It takes any keys."""
         request = kv_pb2.TxnRequest(compare=compare, success=success, failure=failure)
-        response = await self._connection.write(_TXN, request, timeout)
+        response = await self._key_calls.write(_TXN, _first_key(request), request, timeout)
         results = [OperationResult(each.exists, each.value, each.version, each.deleted) for each in response.results]
         return TxnResult(response.succeeded, results)
 

@@ -156,8 +156,14 @@ class RelayedChannel(Channel):
         return bool(await self._relay.ask(self._number, "connect", timeout, timeout=timeout))
 
     async def is_congested(self) -> bool:
+        return await self._holds("is_congested")
+
+    async def is_transferring(self) -> bool:
+        return await self._holds("is_transferring")
+
+    async def _holds(self, predicate: str) -> bool:
         try:
-            return bool(await self._relay.ask(self._number, "is_congested"))
+            return bool(await self._relay.ask(self._number, predicate))
         except StatusError:
             return False
 

@@ -280,10 +280,18 @@ class Client(_Scoped[AsyncClient]):
         name: str = "",
         token_file: FileName | None = None,
         spread: bool = True,
+        endpoints_only: bool = False,
     ) -> None:
         super().__init__(
             AsyncClient(
-                endpoints, tls=tls, token=token, timeout=timeout, name=name, token_file=token_file, spread=spread
+                endpoints,
+                tls=tls,
+                token=token,
+                timeout=timeout,
+                name=name,
+                token_file=token_file,
+                spread=spread,
+                endpoints_only=endpoints_only,
             )
         )
 

@@ -14,15 +14,15 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x14status_details.proto\x12\x10troupe.python.v1\"s\n\rStatusDetails\x12\x37\n\x07\x64\x65tails\x18\x03 \x03(\x0b\x32&.troupe.python.v1.StatusDetails.Detail\x1a)\n\x06\x44\x65tail\x12\x10\n\x08type_url\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x14status_details.proto\x12\x10troupe.python.v1\"\x92\x01\n\rStatusDetails\x12\x0c\n\x04\x63ode\x18\x01 \x01(\x05\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\x37\n\x07\x64\x65tails\x18\x03 \x03(\x0b\x32&.troupe.python.v1.StatusDetails.Detail\x1a)\n\x06\x44\x65tail\x12\x10\n\x08type_url\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x0c\x62\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'troupe._proto.status_details_pb2', globals())
 if _descriptor._USE_C_DESCRIPTORS == False:
 
   DESCRIPTOR._options = None
-  _STATUSDETAILS._serialized_start=42
-  _STATUSDETAILS._serialized_end=157
-  _STATUSDETAILS_DETAIL._serialized_start=116
-  _STATUSDETAILS_DETAIL._serialized_end=157
+  _STATUSDETAILS._serialized_start=43
+  _STATUSDETAILS._serialized_end=189
+  _STATUSDETAILS_DETAIL._serialized_start=148
+  _STATUSDETAILS_DETAIL._serialized_end=189
 # @@protoc_insertion_point(module_scope)

@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class StatusDetails(_message.Message):
-    __slots__ = ["details"]
+    __slots__ = ["code", "details", "message"]
     class Detail(_message.Message):
         __slots__ = ["type_url", "value"]
         TYPE_URL_FIELD_NUMBER: _ClassVar[int]
@@ -15,6 +15,10 @@ class StatusDetails(_message.Message):
         type_url: str
         value: bytes
         def __init__(self, type_url: _Optional[str] = ..., value: _Optional[bytes] = ...) -> None: ...
+    CODE_FIELD_NUMBER: _ClassVar[int]
     DETAILS_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    code: int
     details: _containers.RepeatedCompositeFieldContainer[StatusDetails.Detail]
-    def __init__(self, details: _Optional[_Iterable[_Union[StatusDetails.Detail, _Mapping]]] = ...) -> None: ...
+    message: str
+    def __init__(self, code: _Optional[int] = ..., message: _Optional[str] = ..., details: _Optional[_Iterable[_Union[StatusDetails.Detail, _Mapping]]] = ...) -> None: ...

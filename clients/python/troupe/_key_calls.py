@@ -1,0 +1,125 @@
+"""Sends a key request in a session: once to the leader of its shard, and then to the endpoints like any other call.
+
+No call waits for a leader's session to open, so an advertised address that leads nowhere delays nothing.
+"""
+
+import asyncio
+import dataclasses
+import functools
+import time
+from typing import Any, TypeVar
+
+from ._connection import Attempts, Check, Connection, Rpc
+from ._encoding import Duration
+from ._fork import Owner
+from ._retry import UNANSWERED, Failure
+from ._routes import Routes
+from ._session import UNKNOWN_KIND, Session, StreamedCall
+from ._session_keeper import SessionKeeper
+from ._tracing import is_sampled
+from .errors import OverloadedError, UnavailableError
+
+R = TypeVar("R")
+
+# A larger request is a unary call, because it would hold up the calls behind it in a stream.
+_MAX_STREAMED_BYTES = 64 << 10
+# A leader that sends nothing for this long may be frozen or cut off, so its calls also go to the endpoints.
+_LEADER_PATIENCE = 0.5
+
+
+@dataclasses.dataclass(frozen=True)
+class KeyRpc(Rpc[R]):
+    # The name of its field in a session's calls and answers.
+    kind: str = dataclasses.field(kw_only=True)
+
+
+class KeyCalls:
+    def __init__(self, connection: Connection, endpoints_only: bool) -> None:
+        self._connection = connection
+        self._endpoints_only = endpoints_only
+        self._start_over()
+
+    def _start_over(self) -> None:
+        connection = self._connection
+        self._owner = Owner()
+        self._routes = Routes(connection, self._endpoints_only)
+        self._endpoints = [
+            SessionKeeper(connection, address, functools.partial(connection.borrow, node), self._routes.update)
+            for node, address in enumerate(connection.endpoints)
+        ]
+
+    async def write(
+        self, rpc: KeyRpc[R], key: bytes, request: Any, timeout: Duration | None, check: Check[R] | None = None
+    ) -> R:
+        """Calls with a new request ID, which all attempts share."""
+        with self._connection.request_ids.assign(request.request_id):
+            return await self.call(rpc, key, request, timeout, check)
+
+    async def call(
+        self, rpc: KeyRpc[R], key: bytes, request: Any, timeout: Duration | None, check: Check[R] | None = None
+    ) -> R:
+        connection = self._connection
+        # The calls in a session cannot have trace contexts of their own.
+        if is_sampled() or request.ByteSize() > _MAX_STREAMED_BYTES:
+            return await connection.call(rpc, request, timeout, check=check)
+        attempts = Attempts(rpc, request, connection.budget(timeout), check)
+        connection.check_open()
+        if not self._owner.here:
+            # The sessions stay with the parent of a fork.
+            self._start_over()
+        leader = self._routes.leader_of(key)
+        if leader and leader.address != connection.endpoints[connection.node] and (session := leader.session()):
+            return attempts.conclude(await self._try_leader_first(leader, session, rpc.kind, attempts))
+        return attempts.conclude(await self._try_endpoints(rpc.kind, attempts))
+
+    async def _try_leader_first(
+        self, leader: SessionKeeper, session: Session, kind: str, attempts: Attempts[R]
+    ) -> R | Failure:
+        with session.start(kind, attempts.request, attempts.deadline, attempts.id_expires) as call:
+            if await session.stalls(call, min(_LEADER_PATIENCE, attempts.budget / 3)):
+                leader.suspend()
+                return await self._hedge(call, attempts)
+            outcome = await call.finish()
+        if isinstance(outcome, Failure) and outcome.transient and not isinstance(outcome.error, OverloadedError):
+            leader.suspend()
+        result = attempts.record(outcome)
+        if isinstance(result, Failure) and result.transient and time.monotonic() < attempts.last_start:
+            return await self._try_endpoints(kind, attempts)
+        return result
+
+    async def _hedge(self, call: StreamedCall, attempts: Attempts[R]) -> R | Failure:
+        """The call stays open at the leader: it may be waiting for a locked key, and then keeps its place in line."""
+
+        async def await_leader() -> R | Failure:
+            return attempts.record(await call.finish())
+
+        attempts.hedged = True
+        rivals = [asyncio.create_task(await_leader()), asyncio.create_task(self._try_endpoints(call.kind, attempts))]
+        try:
+            for finished in asyncio.as_completed(rivals):
+                result = await finished
+                # A refusal says nothing about the other attempt, which may still take effect.
+                if not isinstance(result, Failure) or not (result.transient or result.refused):
+                    break
+            return result
+        finally:
+            for rival in rivals:
+                rival.cancel()
+
+    async def _try_endpoints(self, kind: str, attempts: Attempts[R]) -> R | Failure:
+        async def send(node: int) -> R | Failure | None:
+            keeper = self._endpoints[node]
+            session = keeper.session()
+            if session is None:
+                failure = await keeper.await_opening(attempts.deadline - time.monotonic())
+                if failure and failure.code in UNANSWERED:
+                    return Failure(UnavailableError(failure.message), transient=True)
+                session = keeper.session()
+            # Something has turned the stream away. A unary call either works, or gets the error that applies to it.
+            if session is None:
+                return None
+            with session.start(kind, attempts.request, attempts.deadline, attempts.id_expires) as call:
+                outcome: R | Failure = await call.finish()
+            return None if outcome is UNKNOWN_KIND else outcome
+
+        return await self._connection.retry(attempts, stream=send)

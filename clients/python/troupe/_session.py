@@ -1,0 +1,275 @@
+"""One KvService.Session stream, which carries many key requests at once and gets their answers in any order.
+
+Requests that arrive during a write share the next message. A session makes single attempts; _key_calls.py retries.
+"""
+
+import asyncio
+import dataclasses
+import itertools
+import math
+import time
+from collections.abc import Callable
+from typing import Any, Self
+
+from ._binding import BoundChannel
+from ._channel import Metadata, StatusError
+from ._proto import kv_pb2, status_details_pb2
+from ._retry import Failure, classify
+from .errors import Code, DeadlineExceededError, OverloadedError, UnavailableError
+
+_PATH = "/troupe.kv.v1.KvService/Session"
+# A node admits so many writes on one stream. Further calls wait in the queue.
+_MAX_IN_FLIGHT = 1024
+_MAX_QUEUED = 65_536
+# A node refuses the calls of a message one by one only up to this number. Beyond it, their outcomes would be unknown.
+_MAX_CALLS_IN_MESSAGE = 1024
+_MESSAGE_BYTES = 256 << 10
+_MAX_TIMEOUT = 30.0
+# A call without a request, which a node answers at once with INVALID_ARGUMENT and its routes. No other has the ID 0.
+_PING = kv_pb2.SessionRequest(calls=[kv_pb2.SessionRequest.Call()])
+# Silence is counted in ticks, so that a blocked event loop or a paused process does not blame the node.
+_TICK = 1.0
+_TICKS_UNTIL_PING = 2
+_MAX_SILENT_TICKS = 5
+_MAX_IDLE_TIME = 10.0
+# A timer that is later than _MAX_LAG shows that the event loop was blocked. It then gets some time to read answers.
+_MAX_LAG = 0.1
+_CATCH_UP_TIME = 0.25
+
+# The outcome of a request of a kind that the node's sessions do not know, such as a transaction in release 0.2.
+UNKNOWN_KIND = Failure(UnavailableError("the node is too old to take this request on a stream"), transient=True)
+
+
+def _status_of(answer: kv_pb2.SessionResponse.Answer) -> StatusError:
+    status = status_details_pb2.StatusDetails.FromString(answer.error)
+    return StatusError(status.code, status.message, answer.error)
+
+
+def _outcome_of(answer: kv_pb2.SessionResponse.Answer, kind: str) -> Any:
+    if answer.WhichOneof("response") == kind:
+        return getattr(answer, kind)
+    status = _status_of(answer)
+    if (status.code, status.message) == (Code.INVALID_ARGUMENT, "the call has no request"):
+        return UNKNOWN_KIND
+    failure = classify(status)
+    if status.code == Code.UNAVAILABLE:
+        # This comes from the node and not from a broken connection, so it is a refusal even without details.
+        return dataclasses.replace(failure, in_doubt=False, refused=True)
+    return failure
+
+
+class StreamedCall:
+    """One attempt in a session. Leaving its `with` block withdraws it, if it has no outcome yet."""
+
+    def __init__(
+        self, session: "Session", id: int, kind: str, request: Any, deadline: float, send_before: float
+    ) -> None:
+        self.id, self.kind, self.request = id, kind, request
+        # `deadline` is a time of the monotonic clock, and `send_before` one of the wall clock.
+        self.deadline, self.send_before = deadline, send_before
+        # The response or a Failure, once the attempt has ended.
+        self.outcome: Any = None
+        self._session = session
+        self._waiter: asyncio.Future[None] | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self.outcome is None:
+            self._session.withdraw(self)
+
+    def end(self, outcome: Any) -> None:
+        self.outcome = outcome
+        self._wake()
+
+    async def finish(self) -> Any:
+        """Returns the outcome, at the latest at the deadline."""
+        if self.outcome is None and not await self.wait(self.deadline):
+            self._session.withdraw(self)
+        return self.outcome
+
+    async def wait(self, until: float) -> bool:
+        """Returns whether the attempt has ended by this time of the monotonic clock."""
+        if self.outcome is None:
+            await self._sleep(until - time.monotonic())
+        if self.outcome is None and time.monotonic() > until + _MAX_LAG:
+            await self._sleep(_CATCH_UP_TIME)
+        return self.outcome is not None
+
+    async def _sleep(self, seconds: float) -> None:
+        loop = asyncio.get_running_loop()
+        self._waiter = loop.create_future()
+        timer = loop.call_later(seconds, self._wake)
+        try:
+            await self._waiter
+        finally:
+            timer.cancel()
+
+    def _wake(self) -> None:
+        if self._waiter and not self._waiter.done():
+            self._waiter.set_result(None)
+
+
+class Session:
+    """Call `handshake` and then `run`, and `close` in any case."""
+
+    def __init__(self, channel: BoundChannel, metadata: Metadata) -> None:
+        self._channel = channel
+        self._stream = channel.stream(_PATH, None, metadata)
+        self._ids = itertools.count(1)
+        # By ID. A call without an outcome is in exactly one of these two.
+        self._queued: dict[int, StreamedCall] = {}
+        self._in_flight: dict[int, StreamedCall] = {}
+        # The IDs of calls that were withdrawn in flight since the last write, so at most _MAX_IN_FLIGHT.
+        self._cancelled: list[int] = []
+        self._ping_is_due = False
+        self._has_work = asyncio.Event()
+        self._last_request = self._last_response = time.monotonic()
+        self._expects_response = False
+        # False once it is retired or closed. `start` must not be called then.
+        self.takes_calls = True
+
+    async def handshake(self) -> kv_pb2.Routes:
+        """Returns the node's routes, which may be empty. Raises StatusError unless the node admits the stream."""
+        await self._stream.write(_PING.SerializeToString())
+        response = await self._read()
+        for status in map(_status_of, response.answers):
+            if status.code != Code.INVALID_ARGUMENT:
+                raise status
+        return response.routes
+
+    async def run(self, on_routes: Callable[[kv_pb2.Routes], None]) -> None:
+        """Returns when the session is no longer needed. Raises StatusError if the stream breaks."""
+        tasks = [asyncio.create_task(work) for work in (self._receive(on_routes), self._supervise(), self._send())]
+        try:
+            # The sender also ends with the stream, but only the receiver learns why.
+            done, _ = await asyncio.wait(tasks[:2], return_when=asyncio.FIRST_COMPLETED)
+            done.pop().result()
+        finally:
+            self.takes_calls = False
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    def retire(self) -> None:
+        """The session ends soon after its last call."""
+        self.takes_calls = False
+
+    def close(self, reason: str) -> None:
+        """The status of a stream is never the answer to a call, so those in flight are left in doubt."""
+        self.takes_calls = False
+        self._stream.cancel()
+        for call in self._queued.values():
+            call.end(Failure(UnavailableError(reason), transient=True))
+        for call in self._in_flight.values():
+            call.end(classify(StatusError(Code.UNAVAILABLE, reason)))
+        self._queued.clear()
+        self._in_flight.clear()
+
+    def start(self, kind: str, request: Any, deadline: float, send_before: float) -> StreamedCall:
+        """`kind` names the request's field in SessionRequest.Call."""
+        call = StreamedCall(self, next(self._ids), kind, request, deadline, send_before)
+        if len(self._queued) >= _MAX_QUEUED:
+            call.end(Failure(OverloadedError("too many calls are waiting in this client"), transient=True))
+        else:
+            self._queued[call.id] = call
+            self._has_work.set()
+        return call
+
+    def withdraw(self, call: StreamedCall) -> None:
+        """Ends a call that has no outcome yet, as if its time had run out."""
+        if self._in_flight.pop(call.id, None):
+            self._cancelled.append(call.id)
+            self._has_work.set()
+            call.end(classify(StatusError(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")))
+        else:
+            del self._queued[call.id]
+            call.end(Failure(DeadlineExceededError("the time ran out before the request was sent"), transient=True))
+
+    async def stalls(self, call: StreamedCall, patience: float) -> bool:
+        """Waits for the call to end or for its deadline, unless nothing at all arrives for `patience` seconds."""
+        since = time.monotonic()
+        while since + patience < call.deadline and not await call.wait(since + patience):
+            if self._last_response > since:
+                since = self._last_response
+            elif await self._channel.is_transferring():
+                since = time.monotonic()
+            else:
+                return True
+        return False
+
+    async def _read(self) -> kv_pb2.SessionResponse:
+        message = await self._channel.read(self._stream)
+        if message is None:
+            raise StatusError(Code.UNAVAILABLE, "the node has ended the stream")
+        response: kv_pb2.SessionResponse = kv_pb2.SessionResponse.FromString(message)
+        return response
+
+    async def _receive(self, on_routes: Callable[[kv_pb2.Routes], None]) -> None:
+        while True:
+            response = await self._read()
+            if response.HasField("routes"):
+                on_routes(response.routes)
+            for answer in response.answers:
+                if call := self._in_flight.get(answer.id):
+                    call.end(_outcome_of(answer, call.kind))
+                    del self._in_flight[call.id]
+            self._last_response, self._expects_response = time.monotonic(), bool(self._in_flight)
+            if self._queued:
+                self._has_work.set()
+
+    async def _send(self) -> None:
+        while True:
+            await self._has_work.wait()
+            self._has_work.clear()
+            while (message := self._next_message()).calls:
+                self._expects_response = True
+                if not await self._stream.write(message.SerializeToString()):
+                    return
+
+    def _next_message(self) -> kv_pb2.SessionRequest:
+        """It has no calls if there is nothing to send."""
+        if self._ping_is_due:
+            self._ping_is_due = False
+            return _PING
+        message, size = kv_pb2.SessionRequest(), 0
+        while self._cancelled:
+            message.calls.add(cancel=self._cancelled.pop())
+        room = min(_MAX_IN_FLIGHT - len(self._in_flight), _MAX_CALLS_IN_MESSAGE - len(message.calls))
+        now, wall_time = time.monotonic(), time.time()
+        for call in list(itertools.islice(self._queued.values(), room)):
+            if now >= call.deadline or wall_time > call.send_before:
+                self.withdraw(call)
+                # The calls behind this one may now have room, even if this message stays empty.
+                self._has_work.set()
+                continue
+            timeout_ms = math.ceil(1000 * min(call.deadline - now, _MAX_TIMEOUT))
+            message.calls.add(id=call.id, timeout_ms=timeout_ms, **{call.kind: call.request})
+            self._in_flight[call.id] = self._queued.pop(call.id)
+            self._last_request = now
+            size += call.request.ByteSize()
+            if size >= _MESSAGE_BYTES:
+                break
+        return message
+
+    async def _supervise(self) -> None:
+        """Ends an idle session, so that a client which its program has dropped leaves nothing behind.
+
+        It also ends a silent one. The channel cannot see that a node is frozen if a proxy answers its pings.
+        """
+        silent = 0
+        while not self._is_unused():
+            before = self._last_response
+            await asyncio.sleep(_TICK)
+            silent = silent + 1 if self._expects_response and self._last_response == before else 0
+            if silent == _TICKS_UNTIL_PING:
+                self._ping_is_due = True
+                self._has_work.set()
+            if silent >= _MAX_SILENT_TICKS and not await self._channel.is_congested() and self._last_response == before:
+                raise StatusError(Code.UNAVAILABLE, "the node does not answer on the stream")
+
+    def _is_unused(self) -> bool:
+        if self._queued or self._in_flight:
+            return False
+        return not self.takes_calls or time.monotonic() > self._last_request + _MAX_IDLE_TIME

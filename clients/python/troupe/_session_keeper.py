@@ -1,0 +1,139 @@
+"""Opens the sessions with one node in the background, and replaces one that has ended or is out of date."""
+
+import asyncio
+import contextlib
+import functools
+import logging
+import time
+from collections.abc import Callable
+
+from ._binding import BoundChannel
+from ._channel import StatusError
+from ._connection import Connection
+from ._proto import kv_pb2
+from ._session import Session
+from .errors import Code, TroupeError
+
+log = logging.getLogger("troupe")
+
+_OPENING_TIME = 2.0
+_FIRST_PAUSE = 1.0
+_MAX_PAUSE = 10.0
+_NO_ANSWER = "the node does not answer on the stream"
+
+
+def _is_expected(expected: kv_pb2.Routes.Identity, actual: kv_pb2.Routes.Identity) -> bool:
+    """The node that advertises an address may not know the process ID there."""
+    same_node = bool(expected.node_id) and expected.node_id == actual.node_id
+    return same_node and expected.process_id in ("", actual.process_id)
+
+
+class SessionKeeper:
+    """`connect` provides the channel for the lifetime of one session. `on_routes` gets the routes that arrive."""
+
+    def __init__(
+        self,
+        connection: Connection,
+        address: str,
+        connect: Callable[[], contextlib.AbstractAsyncContextManager[BoundChannel]],
+        on_routes: Callable[["SessionKeeper", kv_pb2.Routes], None],
+    ) -> None:
+        self.address = address
+        # Who must answer at an address that is not an endpoint. It may lead to another cluster, as behind a tunnel.
+        self.expected: kv_pb2.Routes.Identity | None = None
+        self._connection = connection
+        self._connect = connect
+        self._on_routes = functools.partial(on_routes, self)
+        self._session: Session | None = None
+        # The version of the credentials, and the ID of the cluster, for which the session was opened.
+        self._opened_for = (0, "")
+        # Exists while a session is being opened. Its result is None, or the reason for the failure.
+        self._opening: asyncio.Future[StatusError | None] | None = None
+        # 0 unless the last opening has failed.
+        self._pause = 0.0
+        self._next_opening = 0.0
+
+    @property
+    def is_open(self) -> bool:
+        return self._session is not None and self._session.takes_calls
+
+    def session(self) -> Session | None:
+        """Never waits. If no session is ready, it starts to open one when that is due."""
+        credentials = self._connection.credentials
+        credentials.refresh()
+        if self._opened_for != (credentials.version, self._connection.binding.id):
+            self.retire()
+        if self.is_open:
+            return self._session
+        if self._opening is None and time.monotonic() >= self._next_opening:
+            opening = asyncio.get_running_loop().create_future()
+            task = self._connection.spawn(self._keep(opening))
+            task.add_done_callback(lambda _: self._end_opening(opening, StatusError(Code.CANCELLED, "it was closed")))
+            self._opening = opening
+        return None
+
+    async def await_opening(self, timeout: float) -> StatusError | None:
+        """Returns why it has failed. After a failure, calls do not wait for the next opening, which may fail too."""
+        if self._opening is None or self._pause:
+            return None
+        opening = self._opening
+        await asyncio.wait([opening], timeout=timeout)
+        return opening.result() if opening.done() else StatusError(Code.DEADLINE_EXCEEDED, _NO_ANSWER)
+
+    def retire(self) -> None:
+        """Lets the calls in the session finish, and leaves later ones to a new session."""
+        if self._session:
+            self._session.retire()
+            self._session = None
+
+    def suspend(self) -> None:
+        """The node gets no calls for a while, and then only after a new handshake."""
+        if self._session:
+            self.retire()
+            self._next_opening = time.monotonic() + _FIRST_PAUSE
+
+    async def _keep(self, opening: asyncio.Future[StatusError | None]) -> None:
+        """Lasts as long as one session."""
+        try:
+            async with self._connect() as channel:
+                await self._serve(channel, opening)
+        except (StatusError, TroupeError) as error:
+            status = error if isinstance(error, StatusError) else StatusError(error.code, str(error))
+            self._end_opening(opening, status)
+
+    async def _serve(self, channel: BoundChannel, opening: asyncio.Future[StatusError | None]) -> None:
+        credentials, binding = self._connection.credentials, self._connection.binding
+        version, cluster = credentials.version, binding.id
+        session, reason = Session(channel, credentials.metadata), "the stream was closed"
+        try:
+            routes = await self._handshake(session)
+            self._session, self._opened_for = session, (version, cluster or binding.last_answer(self.address))
+            self._end_opening(opening, None)
+            self._on_routes(routes)
+            await session.run(self._on_routes)
+        except StatusError as status:
+            reason = status.message
+            raise
+        finally:
+            session.close(reason)
+
+    async def _handshake(self, session: Session) -> kv_pb2.Routes:
+        """A stream stays on its connection, so the identity that is checked here holds for all its calls."""
+        try:
+            async with asyncio.timeout(_OPENING_TIME):
+                routes = await session.handshake()
+        except TimeoutError:
+            raise StatusError(Code.DEADLINE_EXCEEDED, _NO_ANSWER) from None
+        if self.expected is not None and not _is_expected(self.expected, routes.sender):
+            raise StatusError(Code.UNAVAILABLE, "not confirmed as a node of this cluster")
+        return routes
+
+    def _end_opening(self, opening: asyncio.Future[StatusError | None], failure: StatusError | None) -> None:
+        if opening.done():
+            return
+        opening.set_result(failure)
+        self._opening = None
+        self._pause = min(max(2 * self._pause, _FIRST_PAUSE), _MAX_PAUSE) if failure else 0.0
+        self._next_opening = time.monotonic() + self._pause
+        if failure:
+            log.debug("no stream for key requests to %s: %s", self.address, failure.message)

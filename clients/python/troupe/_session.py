@@ -25,6 +25,7 @@ _MAX_QUEUED = 65_536
 _MAX_CALLS_IN_MESSAGE = 1024
 _MESSAGE_BYTES = 256 << 10
 _MAX_TIMEOUT = 30.0
+_CLOSING_TIME = 0.25
 # A call without a request, which a node answers at once with INVALID_ARGUMENT and its routes. No other has the ID 0.
 _PING = kv_pb2.SessionRequest(calls=[kv_pb2.SessionRequest.Call()])
 # Silence is counted in ticks, so that a blocked event loop or a paused process does not blame the node.
@@ -117,6 +118,7 @@ class Session:
     def __init__(self, channel: BoundChannel, metadata: Metadata) -> None:
         self._channel = channel
         self._stream = channel.stream(_PATH, None, metadata)
+        self._receiver: asyncio.Task[None] | None = None
         self._ids = itertools.count(1)
         # By ID. A call without an outcome is in exactly one of these two.
         self._queued: dict[int, StreamedCall] = {}
@@ -141,31 +143,41 @@ class Session:
 
     async def run(self, on_routes: Callable[[kv_pb2.Routes], None]) -> None:
         """Returns when the session is no longer needed. Raises StatusError if the stream breaks."""
-        tasks = [asyncio.create_task(work) for work in (self._receive(on_routes), self._supervise(), self._send())]
+        self._receiver = asyncio.create_task(self._receive(on_routes))
+        sender, supervisor = asyncio.create_task(self._send()), asyncio.create_task(self._supervise())
         try:
             # The sender also ends with the stream, but only the receiver learns why.
-            done, _ = await asyncio.wait(tasks[:2], return_when=asyncio.FIRST_COMPLETED)
-            done.pop().result()
+            await asyncio.wait([self._receiver, supervisor], return_when=asyncio.FIRST_COMPLETED)
+            (supervisor if supervisor.done() else self._receiver).result()
         finally:
-            self.takes_calls = False
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            sender.cancel()
+            supervisor.cancel()
 
     def retire(self) -> None:
         """The session ends soon after its last call."""
         self.takes_calls = False
 
-    def close(self, reason: str) -> None:
+    async def close(self, reason: str) -> None:
         """The status of a stream is never the answer to a call, so those in flight are left in doubt."""
-        self.takes_calls = False
-        self._stream.cancel()
+        self.takes_calls, is_busy = False, bool(self._in_flight)
         for call in self._queued.values():
             call.end(Failure(UnavailableError(reason), transient=True))
         for call in self._in_flight.values():
             call.end(classify(StatusError(Code.UNAVAILABLE, reason)))
         self._queued.clear()
         self._in_flight.clear()
+        try:
+            if self._receiver and not is_busy:
+                # The status of a cancelled stream may arrive after its event loop has ended, and gRPC logs that.
+                async with asyncio.timeout(_CLOSING_TIME):
+                    await self._stream.write(None)
+                    await self._receiver
+        except (StatusError, TimeoutError):
+            pass
+        finally:
+            self._stream.cancel()
+            if self._receiver:
+                self._receiver.cancel()
 
     def start(self, kind: str, request: Any, deadline: float, send_before: float) -> StreamedCall:
         """`kind` names the request's field in SessionRequest.Call."""
@@ -223,10 +235,12 @@ class Session:
         while True:
             await self._has_work.wait()
             self._has_work.clear()
-            while (message := self._next_message()).calls:
+            if (message := self._next_message()).calls:
                 self._expects_response = True
                 if not await self._stream.write(message.SerializeToString()):
                     return
+            if self._cancelled or (self._queued and len(self._in_flight) < _MAX_IN_FLIGHT):
+                self._has_work.set()
 
     def _next_message(self) -> kv_pb2.SessionRequest:
         """It has no calls if there is nothing to send."""
@@ -241,8 +255,6 @@ class Session:
         for call in list(itertools.islice(self._queued.values(), room)):
             if now >= call.deadline or wall_time > call.send_before:
                 self.withdraw(call)
-                # The calls behind this one may now have room, even if this message stays empty.
-                self._has_work.set()
                 continue
             timeout_ms = math.ceil(1000 * min(call.deadline - now, _MAX_TIMEOUT))
             message.calls.add(id=call.id, timeout_ms=timeout_ms, **{call.kind: call.request})

@@ -115,7 +115,7 @@ class SessionKeeper:
             reason = status.message
             raise
         finally:
-            session.close(reason)
+            await session.close(reason)
 
     async def _handshake(self, session: Session) -> kv_pb2.Routes:
         """A stream stays on its connection, so the identity that is checked here holds for all its calls."""

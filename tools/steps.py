@@ -109,7 +109,7 @@ GATE = [
     ),
     Step("h2spec", partial(with_go_program, installer="tools/h2spec/install.sh"), "test go", minutes=1,
          tests=process_tests("h2spec")),
-    Step("porcupine", partial(with_go_program, installer="tests/porcupine/install.sh"), "test go partitions", minutes=1,
+    Step("porcupine", partial(with_go_program, installer="tests/porcupine/install.sh"), "test go partitions", minutes=2,
          tests=process_tests("porcupine"), reads="tests/porcupine/*"),
     Step("etcd", actions.etcd, "test go partitions etcd", minutes=15,
          reads="tests/etcd/* tests/porcupine/* tests/process/etcd/requirements.txt",

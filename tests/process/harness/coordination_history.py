@@ -48,21 +48,32 @@ class Recorder:
         self.number = number
         self.records = []
 
+    def add(self, called, reply, success, failure=(), expected=None):
+        """The request began at `called`, and has just returned. `reply` is None for an unknown outcome."""
+        # A read without a reply says nothing, and would only widen the search.
+        if reply or any(each["op"] != "get" for each in [*success, *failure]):
+            self.records.append({"group": group_of(success[0]["key"]), "client": self.number, "call": called,
+                                 "return": time.monotonic_ns(), "reply": reply,
+                                 "request": {"compare": expected or {}, "success": success, "failure": failure}})
+
+    def add_listing(self, called: int, keys: list[str], entries: list[tuple[str, str]]) -> None:
+        """`keys` is a whole group. A listing is no snapshot, so each listed or absent key is a read of its own."""
+        values = dict(entries)
+        assert [key for key, _ in entries] == sorted(values.keys() & keys), entries
+        for key in keys:
+            self.add(called, {"succeeded": True, "results": [values.get(key, "")]}, [step("get", key)])
+
     def _record(self, send, success, failure=(), expected=None):
         """`send` returns whether the comparisons held, and the results. Returns None if the outcome is unknown."""
-        record = {"group": group_of(success[0]["key"]), "client": self.number, "call": time.monotonic_ns(),
-                  "reply": None, "request": {"compare": expected or {}, "success": success, "failure": failure}}
+        called, reply = time.monotonic_ns(), None
         try:
             succeeded, results = send()
-            record["reply"] = {"succeeded": succeeded, "results": results}
+            reply = {"succeeded": succeeded, "results": results}
         except grpc.RpcError as error:
             if error.code() != grpc.StatusCode.DEADLINE_EXCEEDED:
                 raise
-        record["return"] = time.monotonic_ns()
-        # A read without a reply says nothing, and would only widen the search.
-        if record["reply"] or any(each["op"] != "get" for each in [*success, *failure]):
-            self.records.append(record)
-        return record["reply"]
+        self.add(called, reply, success, failure, expected)
+        return reply
 
     def get(self, client, key, **fields):
         """Returns the value and its version. Both are empty if the key is missing or the call timed out."""

@@ -5,6 +5,7 @@ The histories, and the visualization of one that fails, are in bazel-testlogs/te
 
 import os
 import tempfile
+import time
 import unittest
 
 import claims
@@ -12,6 +13,7 @@ import routed_network
 from coordination_client import DirectClient
 from coordination_history import Recorder, Registers, key_groups, step
 from porcupine_history import BAD_INPUT, CLIENTS, LINEARIZABLE, UNDECIDED, VIOLATION, HistoryTest, check
+from sdk_history import SdkRegisters, start_driver
 
 
 class RealHistoryTest(HistoryTest):
@@ -38,6 +40,20 @@ class RealHistoryTest(HistoryTest):
         self.await_no_locks()
         self.assert_verdict(LINEARIZABLE, "splits", records)
         self.troupe("verify")
+
+    def test_the_history_of_the_python_sdk_with_listings_is_linearizable(self) -> None:
+        self.truncate_logs()
+        addresses, groups = [each.address for each in self.nodes], key_groups(self.client)
+        # A client with one endpoint sends its listings to that node, and discovers the leaders for its other calls.
+        drivers = [*(start_driver(self, [each]) for each in addresses), start_driver(self, addresses, "--sync")]
+        clients = [self.start(SdkRegisters(drivers, number, groups, *self.client_arguments()))
+                   for number in range(CLIENTS)]
+        self.inject_faults_during_splits()
+        records = self.finish(clients)
+        self.await_no_locks()
+        for driver in drivers:
+            self.assertGreater(sum(each.listings[driver] for each in clients), 0)
+        self.assert_verdict(LINEARIZABLE, "python-sdk", records)
 
     def test_a_stale_read_from_a_partitioned_follower_is_caught(self):
         key, any_age, recorder = "{planted}key", {"stale": {}}, Recorder(CLIENTS)
@@ -115,6 +131,23 @@ class CheckerTest(unittest.TestCase):
         ]:
             with self.subTest(name):
                 self.assertEqual(self.verdict(records), expected)
+
+    def test_each_key_of_a_listing_is_a_read_of_its_own(self) -> None:
+        keys, recorder = ["t/a", "t/b"], Recorder(0)
+        written = {"succeeded": True, "results": ["", ""]}
+        before = time.monotonic_ns()
+        recorder.add(time.monotonic_ns(), written, [step("put", key, "1") for key in keys])
+        after = time.monotonic_ns()
+        for name, expected, called, entries in [
+            ("it sees half of a concurrent transaction", LINEARIZABLE, before, [("t/b", "1")]),
+            ("it sees an acknowledged write", LINEARIZABLE, after, [("t/a", "1"), ("t/b", "1")]),
+            ("it lacks an acknowledged key", VIOLATION, after, [("t/b", "1")]),
+            ("it has another value", VIOLATION, after, [("t/a", "0"), ("t/b", "1")]),
+        ]:
+            with self.subTest(name):
+                lister = Recorder(1)
+                lister.add_listing(called, keys, entries)
+                self.assertEqual(self.verdict(recorder.records + lister.records), expected)
 
     def test_a_timeout_is_a_failure(self):
         concurrent = [record(0, [step("put", str(key), "1")], None) for key in range(40)]

@@ -5,6 +5,7 @@ import contextlib
 import logging
 import os
 import sys
+import time
 import weakref
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -166,6 +167,8 @@ class Channel:
                 self._tunnel, host = Tunnel(*address), address[0]
                 # A program may drop a client without closing it, or use one while it exits.
                 weakref.finalize(self, self._tunnel.close).atexit = False
+        # Ends with the latest attempt to connect.
+        self._connecting: asyncio.Future[None] | None = None
         self._liveness = Liveness(self._probe, self._tunnel)
         ping_timeout = self._liveness.mark if self._liveness.sees_bytes else _FALLBACK_PING_TIMEOUT_MS
         target = endpoint
@@ -185,6 +188,23 @@ class Channel:
         """Returns whether it had no connection."""
         if self._channel.get_state() == grpc.ChannelConnectivity.READY:
             return False
+        deadline = time.monotonic() + timeout
+        if self._connecting and not self._connecting.done():
+            # Otherwise each caller of a burst would make a call to connect, and the requests would wait behind those.
+            await asyncio.wait([self._connecting], timeout=timeout)
+            state = self._channel.get_state()
+            if state == grpc.ChannelConnectivity.READY:
+                return True
+            if state == grpc.ChannelConnectivity.SHUTDOWN:
+                raise StatusError(Code.CANCELLED, "the channel was closed")
+        self._connecting = connecting = asyncio.get_running_loop().create_future()
+        try:
+            await self._await_connection(deadline - time.monotonic())
+        finally:
+            connecting.set_result(None)
+        return True
+
+    async def _await_connection(self, timeout: float) -> None:
         try:
             # Unlike the channel's state, a call tells why the connection failed.
             await self.call(_HEALTH_CHECK, b"", timeout, ())
@@ -195,7 +215,6 @@ class Channel:
                 raise error from None
         finally:
             self._liveness.note_reconnect()
-        return True
 
     async def is_congested(self) -> bool:
         """Whether a stream's next message may be on its way, or queued behind others."""

@@ -124,7 +124,7 @@ class ProxyTest(tls_cluster.TlsTest):
     def start_client(self) -> Driver:
         client = Driver(PYTHON.command, self.log)
         self.addCleanup(client.kill)
-        client.call("connect", endpoints=[f"{SITE}:7101"], ca=self.cert_file("ca.crt"),
+        client.call("connect", endpoints=[f"{SITE}:7101"], endpoints_only=True, ca=self.cert_file("ca.crt"),
                     cert=self.cert_file("admin.crt"), key=self.cert_file("admin.key"))
         return client
 
@@ -210,7 +210,7 @@ class ProxyTest(tls_cluster.TlsTest):
         subscriptions = []
         for client in (idle, busy):
             self.addCleanup(client.kill)
-            client.call("connect", endpoints=[BALANCER])
+            client.call("connect", endpoints=[BALANCER], endpoints_only=True)
             subscriptions.append(client.send("subscribe", pattern="news", reject=0))
             subscriptions[-1].result()
         busy.call("set", key=b"k", value=bytes(4000))

@@ -103,6 +103,67 @@ class PythonProgramsTest(node.NodeTest):
             check.assertTrue(lock.alive and client.get(lock.key))
         """)
 
+    def test_a_child_opens_its_own_streams_and_leaves_those_of_its_parent_open(self) -> None:
+        self.run_program("""
+            prepare_to_fork_after_calls()
+            # Under this name, the node's advertised address is not an endpoint, so the client must confirm it.
+            client = troupe.Client(os.environ["TROUPE_ENDPOINT"].replace("127.0.0.1", "localhost"), timeout=30)
+            def leaders_session():
+                client.get("n")
+                return client.aio._key_calls._routes.leader_of(b"n")._session
+            until(leaders_session)
+            inherited = leaders_session()
+            def child():
+                until(leaders_session)
+                check.assertIsNot(leaders_session(), inherited)
+                for _ in range(50):
+                    client.increment("n")
+            for _ in range(2):
+                client.increment("n")
+                forked(child)
+            check.assertEqual(client.increment("n"), 103)
+        """)
+
+    def test_an_open_stream_does_not_prevent_an_exit(self) -> None:
+        self.run_program("""
+            troupe._session._MAX_IDLE_TIME = 3600
+            client.set("k", "v")
+        """)
+        self.run_program("""
+            troupe._session._MAX_IDLE_TIME = 3600
+            asyncio.run(troupe.AsyncClient().set("k", "v"))
+        """)
+
+    def test_a_closed_client_leaves_nothing_for_the_next_event_loop(self) -> None:
+        self.run_program("""
+            async def increment():
+                async with troupe.AsyncClient(timeout=30) as own:
+                    await own.increment("n")
+            troupe._session._CLOSING_TIME = 30
+            with check.assertNoLogs("asyncio"):
+                for _ in range(50):
+                    asyncio.run(increment())
+        """)
+
+    def test_a_blocked_event_loop_loses_no_answer_and_sends_no_request_late(self) -> None:
+        self.run_program("""
+            async def block_once(is_ready, write):
+                task = asyncio.create_task(write)
+                while not is_ready():
+                    await asyncio.sleep(0)
+                time.sleep(3)
+                return await task
+            async def main():
+                own = troupe.AsyncClient(timeout=30)
+                await own.increment("n")
+                session = own._key_calls._endpoints[0].session()
+                check.assertEqual(await block_once(lambda: session._in_flight, own.increment("n", timeout=2)), 2)
+                with check.assertRaises(troupe.DeadlineExceededError):
+                    await block_once(lambda: session._queued, own.increment("n", timeout=2))
+                check.assertEqual(await own.increment("n"), 3)
+            asyncio.run(main())
+        """)
+
     def test_a_fork_that_would_hang_is_explained(self) -> None:
         self.run_program("""
             class Exit(logging.Handler):

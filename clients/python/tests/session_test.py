@@ -1,0 +1,241 @@
+"""The rules for streamed and routed key requests that clients/conformance cannot observe, against a scripted node."""
+
+import asyncio
+import socket
+import unittest
+from unittest import mock
+
+import grpc
+import troupe
+from sdk_test import ScriptedNode, until
+from troupe import _session
+from troupe._proto import kv_pb2, status_details_pb2
+from troupe._routes import Routes
+from troupe._session_keeper import SessionKeeper
+
+SAMPLED = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+# The version with which the scripted node answers a set.
+STREAMED, UNARY = 1, 2
+HELD = None
+
+
+def error(code: troupe.Code, message: str = "scripted") -> dict:
+    return {"error": status_details_pb2.StatusDetails(code=code, message=message).SerializeToString()}
+
+
+class SessionNode(ScriptedNode):
+    """A set gets the answer in `scripts` for its key: HELD, a status that ends the stream, or the fields to send."""
+
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.scripts = {b"held": HELD}
+        self.calls, self.cancelled = [], []
+        # The contexts of all streams, and of those that no longer answer or have ended.
+        self.streams, self.frozen, self.ended = [], [], []
+        self.methods["Session"] = grpc.stream_stream_rpc_method_handler(
+            self._serve_session, kv_pb2.SessionRequest.FromString, kv_pb2.SessionResponse.SerializeToString
+        )
+        self.unary = self.serve(
+            "Set", kv_pb2.SetRequest, mock.AsyncMock(return_value=kv_pb2.SetResponse(version=UNARY))
+        )
+
+    async def _serve_session(self, requests, context) -> None:
+        self.streams.append(context)
+        async for request in requests:
+            for call in request.calls if context not in self.frozen else ():
+                answer = self._answer(call)
+                if isinstance(answer, grpc.StatusCode):
+                    await context.abort(answer, "scripted")
+                if answer:
+                    await context.write(kv_pb2.SessionResponse(answers=[{"id": call.id, **answer}]))
+        self.ended.append(context)
+
+    def _answer(self, call: kv_pb2.SessionRequest.Call) -> dict | grpc.StatusCode | None:
+        if call.HasField("cancel"):
+            return self.cancelled.append(call.cancel)
+        # Like release 0.2, it does not know transactions.
+        if not call.HasField("set"):
+            return error(troupe.Code.INVALID_ARGUMENT, "the call has no request")
+        self.calls.append(call)
+        return self.scripts.get(call.set.key, {"set": {"version": STREAMED}})
+
+    async def hold(self, count: int = 1) -> list[asyncio.Task]:
+        """Starts writes that the node does not answer, and waits until it has them."""
+        expected = len(self.calls) + count
+        writes = [asyncio.create_task(self.client.set("held", "v")) for _ in range(count)]
+        for write in writes:
+            self.addCleanup(write.cancel)
+        await until(lambda: len(self.calls) == expected)
+        return writes
+
+
+class UnaryTest(SessionNode):
+    async def test_only_a_sampled_trace_makes_a_call_unary(self) -> None:
+        for parent, expected in ((SAMPLED, UNARY), (SAMPLED[:-1] + "0", STREAMED), (None, STREAMED)):
+            with troupe.trace(parent):
+                self.assertEqual(await self.client.set("k", "v"), expected)
+
+    async def test_a_large_request_stays_out_of_the_stream(self) -> None:
+        self.assertEqual(await self.client.set("k", bytes(10_000)), STREAMED)
+        self.assertEqual(await self.client.set("k", bytes(100_000)), UNARY)
+
+    async def test_a_kind_of_request_that_the_node_does_not_know_gets_the_error_of_its_unary_call(self) -> None:
+        with self.assertRaises(troupe.TroupeError) as raised:
+            await self.client.txn(success=[troupe.txn.put("k", "v")])
+        self.assertEqual(raised.exception.code, troupe.Code.UNIMPLEMENTED)
+        self.assertEqual(await self.client.set("k", "v"), STREAMED)
+
+    async def test_calls_work_through_a_proxy_that_never_answers_on_a_stream(self) -> None:
+        async def buffer(requests, _) -> None:
+            async for _ in requests:
+                pass
+
+        self.methods["Session"] = grpc.stream_stream_rpc_method_handler(buffer)
+        self.enterContext(mock.patch("troupe._session_keeper._OPENING_TIME", 0.05))
+        self.assertEqual(await self.client.set("k", "v"), UNARY)
+
+
+class OutcomeTest(SessionNode):
+    async def test_unavailable_from_the_node_is_a_refusal_even_without_details(self) -> None:
+        self.scripts[b"k"] = error(troupe.Code.UNAVAILABLE)
+        with self.assertRaisesRegex(troupe.UnavailableError, "scripted"):
+            await self.client.set("k", "v", timeout=2)
+
+    async def test_the_status_of_a_stream_is_not_taken_for_a_refusal(self) -> None:
+        self.scripts[b"k"] = grpc.StatusCode.UNAUTHENTICATED
+        with self.assertRaises(troupe.UnknownOutcomeError):
+            await self.client.set("k", "v", timeout=2)
+        self.assertEqual(len({each.set.request_id.SerializeToString() for each in self.calls}), 1)
+
+    async def test_a_deadline_ends_only_its_own_call(self) -> None:
+        (other,) = await self.hold()
+        with self.assertRaises(troupe.UnknownOutcomeError):
+            await self.client.set("held", "v", timeout=0.5)
+        self.assertLessEqual(self.calls[1].timeout_ms, 500)
+        await until(lambda: self.cancelled == [self.calls[1].id])
+        self.assertFalse(other.done())
+
+    async def test_a_cancelled_call_is_withdrawn_and_the_stream_goes_on(self) -> None:
+        (write,) = await self.hold()
+        write.cancel()
+        await until(lambda: self.cancelled == [self.calls[0].id])
+        self.assertEqual((await self.client.set("k", "v"), write.cancelled(), len(self.streams)), (STREAMED, True, 1))
+
+    async def test_closing_ends_a_write_with_an_unknown_outcome(self) -> None:
+        (write,) = await self.hold()
+        await self.client.close()
+        with self.assertRaises(troupe.UnknownOutcomeError):
+            await write
+        with self.assertRaises(troupe.ClosedError):
+            await self.client.set("k", "v")
+
+
+class ConnectTest(SessionNode):
+    async def test_a_burst_of_first_calls_connects_once(self) -> None:
+        checks = self.serve("Check", kv_pb2.GetLimitsRequest, mock.AsyncMock(return_value=kv_pb2.GetLimitsResponse()))
+        versions = await asyncio.gather(*(self.client.set("k", "v") for _ in range(100)))
+        self.assertEqual((set(versions), len(checks)), ({STREAMED}, 1))
+
+    async def test_closing_ends_the_calls_that_wait_for_a_connection(self) -> None:
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        client = troupe.AsyncClient(f"127.0.0.1:{silent.getsockname()[1]}")
+        writes = asyncio.gather(*(client.set("k", "v") for _ in range(3)), return_exceptions=True)
+        await asyncio.sleep(0)
+        await client.close()
+        self.assertEqual({type(each) for each in await writes}, {troupe.ClosedError})
+
+
+class QueueTest(SessionNode):
+    async def test_calls_beyond_the_limit_of_the_stream_wait_and_are_not_sent_late(self) -> None:
+        held = await self.hold(1024)
+        abandoned, patient = (asyncio.create_task(self.client.set(key, "v")) for key in ("abandoned", "patient"))
+        with self.assertRaises(troupe.DeadlineExceededError):
+            await self.client.set("late", "v", timeout=0.2)
+        abandoned.cancel()
+        held[0].cancel()
+        self.assertEqual(await patient, STREAMED)
+        self.assertEqual([each.set.key for each in self.calls[1024:]], [b"patient"])
+
+    async def test_a_full_queue_refuses_calls(self) -> None:
+        self.enterContext(mock.patch.multiple(_session, _MAX_IN_FLIGHT=1, _MAX_QUEUED=1))
+        await self.hold()
+        self.addCleanup(asyncio.create_task(self.client.set("queued", "v")).cancel)
+        await asyncio.sleep(0)
+        with self.assertRaises(troupe.OverloadedError):
+            await self.client.set("k", "v", timeout=1)
+
+
+class LifetimeTest(SessionNode):
+    def setUp(self) -> None:
+        self.enterContext(mock.patch.object(_session, "_TICK", 0.05))
+
+    async def test_an_idle_stream_ends_and_the_next_call_opens_another(self) -> None:
+        with mock.patch.object(_session, "_MAX_IDLE_TIME", 0.5):
+            await self.client.set("k", "v")
+            await until(lambda: self.ended and not self.client._connection._tasks)
+        self.assertEqual((await self.client.set("k", "v"), len(self.streams)), (STREAMED, 2))
+
+    async def test_a_call_leaves_a_stream_that_is_silent_while_its_connection_is_not(self) -> None:
+        await self.client.set("k", "v")
+        self.frozen.extend(self.streams)
+        self.assertEqual((await self.client.set("k", "v"), len(self.streams)), (STREAMED, 2))
+
+    async def test_a_slow_call_keeps_a_stream_that_answers_pings(self) -> None:
+        await self.hold()
+        self._answer = mock.Mock(wraps=self._answer)
+        await until(lambda: self._answer.call_count > _session._MAX_SILENT_TICKS)
+        self.assertEqual((len(self.streams), len(self.calls)), (1, 1))
+
+
+def led_by(leader: int, term: int, *nodes: str, node_id: str = "member") -> kv_pb2.Routes:
+    """The routes of a cluster with one shard."""
+    shard = {"last_slot": 65535, "leader": leader, "term": term}
+    return kv_pb2.Routes(nodes=nodes, identities=[{"node_id": node_id}] * len(nodes), shards=[shard])
+
+
+class RoutesTest(unittest.TestCase):
+    """Nothing is dialled here."""
+
+    def setUp(self) -> None:
+        self.routes = Routes(troupe.AsyncClient("a:1,b:1")._connection, endpoints_only=False)
+        self.a, self.b = (mock.Mock(address=address, expected=None) for address in ("a:1", "b:1"))
+
+    def leader_after(self, sender: SessionKeeper, routes: kv_pb2.Routes) -> SessionKeeper:
+        """The leader then has an open session."""
+        self.routes.update(sender, routes)
+        leader = self.routes.leader_of(b"k")
+        leader._session = mock.Mock(takes_calls=True)
+        return leader
+
+    def test_the_newer_term_wins_unless_its_leader_denies_it_or_has_failed(self) -> None:
+        nodes = "a:1", "b:1", "c:1"
+        self.assertEqual(self.leader_after(self.a, led_by(1, 5, *nodes)).address, "a:1")
+        for stale_or_unknown in (led_by(2, 4, *nodes), led_by(0, 0, *nodes), led_by(9, 9, *nodes)):
+            self.assertEqual(self.leader_after(self.b, stale_or_unknown).address, "a:1")
+        second = self.leader_after(self.a, led_by(2, 1, *nodes))
+        self.assertEqual(second.address, "b:1")
+        second.suspend()
+        self.assertEqual(self.leader_after(self.a, led_by(3, 0, *nodes)).address, "c:1")
+
+    def test_a_node_that_is_replaced_is_dropped_and_no_longer_heard(self) -> None:
+        former = led_by(1, 9, "c:1")
+        dropped = self.leader_after(self.a, former)
+        current = self.leader_after(self.a, led_by(1, 1, "c:1", node_id="new"))
+        self.assertIs(self.leader_after(dropped, former), current)
+        self.assertEqual((dropped.is_open, current.expected.node_id), (False, "new"))
+
+    def test_a_split_gives_each_half_its_own_leader(self) -> None:
+        self.leader_after(self.a, led_by(1, 5, "a:1", "b:1"))
+        split = led_by(1, 5, "a:1", "b:1")
+        split.shards.insert(0, kv_pb2.Routes.Shard(last_slot=32767, leader=2, term=1))
+        self.routes.update(self.a, split)
+        self.assertEqual([self.routes.leader_of(key).address for key in (b"user:1", b"a")], ["b:1", "a:1"])
+
+    def test_only_a_host_and_port_is_dialled(self) -> None:
+        for address in ("unix:/run/socket", "c:1,d:1", "https://c:1", ""):
+            self.routes.update(self.a, led_by(1, 1, address))
+            self.assertIsNone(self.routes.leader_of(b"k"), address)
+
+
+if __name__ == "__main__":
+    unittest.main()

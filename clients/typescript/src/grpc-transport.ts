@@ -1,0 +1,164 @@
+import type { DescMethod } from "@bufbuild/protobuf";
+import * as grpc from "@grpc/grpc-js";
+
+import type { ClusterBinding } from "./cluster-binding.js";
+import type { Credentials } from "./credentials.js";
+import { codeOf } from "./errors.js";
+import { Channel } from "./grpc-channel.js";
+import { decodeStatus } from "./grpc-status.js";
+import { NotSentError, RpcError, StaleCredentialsError } from "./transport.js";
+import type { RpcOptions, Transport, TransportStream, UnaryOptions } from "./transport.js";
+import { pathOf } from "./wire.js";
+
+const CLUSTER_HEADER = "troupe-cluster";
+// How old the contents of credential files may be: normally, and after a connection has failed.
+const REFRESH_MS = 1000;
+const REFRESH_AFTER_FAILURE_MS = 50;
+
+const toBuffer = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+const fromBuffer = (buffer: Buffer) => new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
+
+function rpcError(status: grpc.StatusObject): RpcError {
+  const details = status.metadata.get("grpc-status-details-bin")[0];
+  // grpc-js reports some broken connections as INTERNAL.
+  const broken =
+    status.code === grpc.status.INTERNAL && !details && /^(Received RST_STREAM|Write error)/.test(status.details);
+  const code = broken ? "UNAVAILABLE" : codeOf(status.code);
+  return new RpcError(code, status.details, details instanceof Buffer ? decodeStatus(details).details : undefined);
+}
+
+export class GrpcTransport implements Transport {
+  private channel: Channel;
+  private closed = false;
+
+  constructor(
+    private readonly endpoint: string,
+    private readonly credentials: Credentials,
+    private readonly serverName: string | undefined,
+    private readonly cluster: ClusterBinding,
+  ) {
+    this.channel = new Channel(endpoint, credentials.certificates, serverName);
+  }
+
+  get heardAt(): number {
+    return this.channel.liveness.heardAt;
+  }
+
+  get connectedAt(): number {
+    return this.channel.liveness.connectedAt;
+  }
+
+  async ready(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const { credentials } = this;
+    if (this.closed) throw new NotSentError("UNAVAILABLE", "the client is closed");
+    credentials.refresh(REFRESH_MS);
+    if (this.channel.certificates !== credentials.certificates) {
+      // Calls in progress stay on the old connection, for as long as the node accepts its certificate.
+      this.channel.retire();
+      this.channel = new Channel(this.endpoint, credentials.certificates, this.serverName);
+    }
+    if (this.connected()) return;
+    try {
+      // Unlike the channel's state, a call says why it could not connect.
+      await this.call("/grpc.health.v1.Health/Check", new Uint8Array(), { timeoutMs, signal });
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      if (this.connected() && error.code !== "DEADLINE_EXCEEDED") return;
+      credentials.refresh(REFRESH_AFTER_FAILURE_MS);
+      throw new RpcError("UNAVAILABLE", `cannot connect to ${this.endpoint}: ${error.message}`);
+    }
+  }
+
+  unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array> {
+    return this.call(pathOf(method), request, options);
+  }
+
+  stream(method: DescMethod, firstRequest: Uint8Array, { signal, traceparent }: RpcOptions): TransportStream {
+    const { channel, metadata, errorOf, outdated } = this.prepare(traceparent);
+    const call = channel.client.makeBidiStreamRequest(pathOf(method), toBuffer, fromBuffer, metadata);
+    // receive() reports errors, but nobody may be reading when one occurs.
+    call.on("error", () => undefined);
+    call.write(firstRequest);
+    this.observeCluster(call);
+    channel.track(call, signal);
+    const responses = call[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>;
+    const { transfer } = channel.liveness;
+    return {
+      outdated,
+      progressAt: () => transfer.at,
+      send(request) {
+        if (call.writable) call.write(request);
+      },
+      end() {
+        call.end();
+      },
+      async receive() {
+        try {
+          return (await responses.next()).value;
+        } catch (error) {
+          if (error instanceof Error && "metadata" in error) throw errorOf(error as grpc.ServiceError);
+          throw new RpcError("UNAVAILABLE", `the stream broke: ${String(error)}`);
+        }
+      },
+    };
+  }
+
+  spare(): Transport {
+    return new GrpcTransport(this.endpoint, this.credentials, this.serverName, this.cluster);
+  }
+
+  close(): void {
+    this.closed = true;
+    this.channel.retire();
+  }
+
+  private call(path: string, request: Uint8Array, { timeoutMs, signal, traceparent }: UnaryOptions) {
+    return new Promise<Uint8Array>((resolve, reject) => {
+      const { channel, metadata, errorOf } = this.prepare(traceparent);
+      const options = { deadline: Date.now() + Math.ceil(timeoutMs) };
+      const settle: grpc.requestCallback<Uint8Array> = (error, response) => {
+        if (error) reject(errorOf(error));
+        else resolve(response ?? new Uint8Array());
+      };
+      const call = channel.client.makeUnaryRequest(path, toBuffer, fromBuffer, request, metadata, options, settle);
+      this.observeCluster(call);
+      channel.track(call, signal);
+    });
+  }
+
+  private observeCluster(call: grpc.ClientUnaryCall): void {
+    const observe = (metadata: grpc.Metadata) => {
+      for (const cluster of metadata.get(CLUSTER_HEADER)) this.cluster.observe(this.endpoint, cluster.toString());
+    };
+    call.on("metadata", observe);
+    // A response without messages has only trailers.
+    call.on("status", ({ metadata }: grpc.StatusObject) => observe(metadata));
+  }
+
+  private connected(): boolean {
+    return this.channel.connected;
+  }
+
+  /** Chooses the credentials of a call. `errorOf` and `outdated` know which they were. */
+  private prepare(traceparent: string | undefined) {
+    const { channel, credentials } = this;
+    const { token } = credentials;
+    const metadata = new grpc.Metadata();
+    if (token !== undefined) metadata.set("authorization", `Bearer ${token}`);
+    if (traceparent !== undefined) metadata.set("traceparent", traceparent);
+    // A node of another cluster refuses the call.
+    if (this.cluster.id !== undefined) metadata.set(CLUSTER_HEADER, this.cluster.id);
+    const outdated = (maxAgeMs = REFRESH_MS) => {
+      credentials.refresh(maxAgeMs);
+      // A new CA does not change who the caller is.
+      const [used, latest] = [channel, credentials].map(({ certificates }) => certificates?.cert?.toString());
+      return credentials.token !== token || latest !== used;
+    };
+    const errorOf = (status: grpc.StatusObject) => {
+      const error = rpcError(status);
+      const stale = error.code === "UNAUTHENTICATED" && outdated(0);
+      return stale ? new StaleCredentialsError(error.code, error.message, error.details) : error;
+    };
+    return { channel, metadata, errorOf, outdated };
+  }
+}

@@ -20,6 +20,7 @@ export interface Command {
   op: string;
   timeout_ms: number;
   endpoints?: string[];
+  endpoints_only?: boolean;
   spread?: boolean;
   token?: string;
   token_file?: string;

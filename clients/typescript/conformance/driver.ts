@@ -6,9 +6,9 @@ import { connect } from "@troupe/client";
 import { interpreter } from "./commands.js";
 
 const start = interpreter({
-  connect({ endpoints, spread, token, token_file, ca, cert, key }) {
+  connect({ endpoints, endpoints_only, spread, token, token_file, ca, cert, key }) {
     const tls = ca === undefined ? undefined : { caFile: ca, certFile: cert, keyFile: key };
-    return connect({ endpoints, inOrder: !spread, token, tokenFile: token_file, tls });
+    return connect({ endpoints, endpointsOnly: endpoints_only, inOrder: !spread, token, tokenFile: token_file, tls });
   },
   print: (line) => process.stdout.write(`${line}\n`),
   exit: () => new Promise(() => process.stdout.write("", () => process.exit(1))),

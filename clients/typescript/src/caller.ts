@@ -1,8 +1,9 @@
-import { type DescMessage, fromBinary, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
+import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { fromBinary } from "@bufbuild/protobuf";
 
 import { type CallChain, currentChain } from "./call-chain.js";
 import { TroupeError } from "./errors.js";
-import { type Attempt, DEDUPLICATION_MS, Failover, type Policy } from "./failover.js";
+import { type Attempt, DEDUPLICATION_MS, Failover, type Outcome, type Policy, resultOf } from "./failover.js";
 import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
 import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 import { DurableTopicService } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
@@ -30,6 +31,25 @@ export interface Settings {
   log: (message: string, error?: unknown) => void;
 }
 
+/** A read or write of keys, with all its attempts. */
+export interface KeyCall<T> {
+  method: DescMethod;
+  request: MessageInitShape<DescMessage>;
+  policy: Policy;
+  timeoutMs: number;
+  /** It is also aborted when the call has ended. */
+  signal: AbortSignal;
+  /** Takes an attempt's response. An RpcError from it fails the attempt. */
+  decode: (response: Uint8Array) => T;
+}
+
+/** A faster way for key calls than unary calls to an endpoint. Only Node has one. */
+export interface KeyRouter {
+  carries(method: DescMethod, traceparent: string | undefined): boolean;
+  run<T>(call: KeyCall<T>, failover: Failover): Promise<Outcome<T>>;
+  close(): void;
+}
+
 export const SPARE_INTERVAL_MS = 250;
 const SPARE_LIFETIME_MS = 3000;
 const MAX_SCOPES = 16_384;
@@ -48,6 +68,7 @@ export class Caller {
   constructor(
     readonly transports: readonly Transport[],
     readonly settings: Settings,
+    private readonly router?: KeyRouter,
     private readonly defaultTraceparent?: string,
     private readonly chain?: CallChain,
     parent?: Caller,
@@ -60,7 +81,7 @@ export class Caller {
 
   /** Gives a caller that shares everything with this one but the default trace context, and the turn it serves. */
   withTrace(traceparent: string | undefined, chain = this.chain): Caller {
-    return new Caller(this.transports, this.settings, traceparent, chain, this);
+    return new Caller(this.transports, this.settings, this.router, traceparent, chain, this);
   }
 
   /**
@@ -114,19 +135,13 @@ export class Caller {
     return scope;
   }
 
-  async run<T>(
+  run<T>(
     policy: Policy,
     options: CallOptions,
     send: (attempt: Attempt) => Promise<T>,
     failover = this.failover,
   ): Promise<T> {
-    const scope = this.scope(options.signal);
-    try {
-      return await failover.run(policy, this.timeoutOf(options), scope.signal, send);
-    } finally {
-      // Without a reason, this would build a DOMException for each call.
-      scope.abort(null);
-    }
+    return this.inScope(options, (timeoutMs, signal) => failover.tryAll(policy, timeoutMs, signal, send));
   }
 
   async call<I extends DescMessage, O extends DescMessage>(
@@ -135,8 +150,7 @@ export class Caller {
     options: CallOptions,
     policy: Policy = { kind: "read" },
   ): Promise<MessageShape<O>> {
-    const traceparent = this.traceparentOf(options);
-    return this.run(policyOf(method, policy), options, (attempt) => unary(attempt, method, request, traceparent));
+    return this.send(method, () => request, options, policy);
   }
 
   /** Makes a call that carries a request ID, and so takes effect once. An RpcError from `check` fails the attempt. */
@@ -147,22 +161,55 @@ export class Caller {
     policy: Policy = { kind: "write" },
     check?: (response: MessageShape<O>) => void,
   ): Promise<MessageShape<O>> {
-    const capped = { signal: options.signal, timeoutMs: Math.min(this.timeoutOf(options), DEDUPLICATION_MS) };
-    const traceparent = this.traceparentOf(options);
-    return this.ids.use((id) =>
-      this.run(policyOf(method, policy), capped, async (attempt) => {
-        const response = await unary(attempt, method, request(id, attempt.retry), traceparent);
-        check?.(response);
-        return response;
-      }),
-    );
+    const { signal, traceparent } = options;
+    const capped = { signal, traceparent, timeoutMs: Math.min(this.timeoutOf(options), DEDUPLICATION_MS) };
+    return this.ids.use((id) => this.send(method, (retry) => request(id, retry), capped, policy, check));
   }
 
   close(): void {
     this.lifetime.closed = true;
     const reason = new TroupeError("CANCELLED", "the client was closed");
     for (const scope of this.scopes) scope.abort(reason);
+    this.router?.close();
     for (const transport of this.transports) transport.close();
+  }
+
+  private send<I extends DescMessage, O extends DescMessage>(
+    method: Method<I, O>,
+    request: (retry: boolean) => MessageInitShape<I>,
+    options: CallOptions,
+    givenPolicy: Policy,
+    check?: (response: MessageShape<O>) => void,
+  ): Promise<MessageShape<O>> {
+    const { router, failover } = this;
+    const policy = policyOf(method, givenPolicy);
+    const traceparent = this.traceparentOf(options);
+    const checked = (response: MessageShape<O>) => {
+      check?.(response);
+      return response;
+    };
+    if (router?.carries(method, traceparent)) {
+      const decode = (response: Uint8Array) => checked(fromBinary<O>(method.output, response));
+      return this.inScope(options, (timeoutMs, signal) =>
+        router.run({ method, request: request(false), policy, timeoutMs, signal, decode }, failover),
+      );
+    }
+    return this.run(policy, options, (attempt) =>
+      unary(attempt, method, request(attempt.retry), traceparent).then(checked),
+    );
+  }
+
+  private async inScope<T>(
+    options: CallOptions,
+    attempts: (timeoutMs: number, signal: AbortSignal) => Promise<Outcome<T>>,
+  ): Promise<T> {
+    const scope = this.scope(options.signal);
+    try {
+      return resultOf(await attempts(this.timeoutOf(options), scope.signal));
+    } finally {
+      // Without a reason, this would build a DOMException for each call.
+      scope.abort(null);
+    }
   }
 }
 

@@ -1,7 +1,7 @@
 import { ActorRef, type ManagedActorRef, type TypedActorRef } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
 import { Appender } from "./appender.js";
-import { Caller, type CallOptions, type Settings } from "./caller.js";
+import { Caller, type CallOptions, type KeyRouter, type Settings } from "./caller.js";
 import { type DeadLetterInfo, listDeadLetters, replayDeadLetters, type Replayed } from "./dead-letters.js";
 import { DurableTopic } from "./durable-topic.js";
 import { guarded, messageOf, TroupeError } from "./errors.js";
@@ -45,9 +45,14 @@ export function settingsOf(options: ClientOptions, name = `browser ${randomId().
 }
 
 /** Takes one transport for each node, in the order in which to try them. */
-export function newClient(transports: readonly Transport[], options: ClientOptions = {}, name?: string): Client {
+export function newClient(
+  transports: readonly Transport[],
+  options: ClientOptions = {},
+  name?: string,
+  router?: KeyRouter,
+): Client {
   if (transports.length === 0) throw new TroupeError("INVALID_ARGUMENT", "give at least one endpoint");
-  const caller = new Caller(transports, settingsOf(options, name));
+  const caller = new Caller(transports, settingsOf(options, name), router);
   return new Client(caller, new Publisher(caller), new Appender(caller));
 }
 

@@ -21,6 +21,8 @@ export class ClusterBinding {
 
   /** Takes the cluster that an endpoint has named. Returns an error unless the client uses that one now. */
   observe(endpoint: string, cluster: string): OtherClusterError | undefined {
+    // An advertised address may lead anywhere, so it has no say.
+    if (!this.answers.has(endpoint)) return undefined;
     const changed = this.answers.get(endpoint) !== cluster;
     this.answers.set(endpoint, cluster);
     this.id ??= cluster;

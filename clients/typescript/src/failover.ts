@@ -1,6 +1,6 @@
 import { OtherClusterError } from "./cluster-binding.js";
 import { TroupeError, UnknownOutcomeError } from "./errors.js";
-import { classify, type Failure } from "./retry-rules.js";
+import { classify, classifyUnsent, type Failure } from "./retry-rules.js";
 import { backoffMs, msSince, now, sleep } from "./time.js";
 import { NotSentError, RpcError, type Transport } from "./transport.js";
 import { Watchdog } from "./watchdog.js";
@@ -27,14 +27,27 @@ export interface Attempt {
   retry: boolean;
 }
 
+/** How a call has ended. */
+export type Outcome<T> = { value: T } | Failure;
+
 /** Nodes remember a request ID for this long. */
 export const DEDUPLICATION_MS = 60_000;
 
 const FIRST_PATIENCE_MS = 2000;
 const MAX_PATIENCE_MS = 30_000;
 const MAX_ATTEMPT_MS = 600_000;
-// An attempt that starts this close to the deadline would only replace a clear error with an unknown outcome.
 const MAX_FINAL_STRETCH_MS = 500;
+
+/** An attempt that starts this close to the deadline would only replace a clear error with an unknown outcome. */
+export function finalStretchMs(timeoutMs: number): number {
+  return Math.min(timeoutMs / 5, MAX_FINAL_STRETCH_MS);
+}
+
+/** Returns the call's value, or throws the error that its caller sees. */
+export function resultOf<T>(ended: Outcome<T>): T {
+  if ("value" in ended) return ended.value;
+  throw ended.outcome === "unknown" ? new UnknownOutcomeError(ended.error) : ended.error;
+}
 
 /** Runs the attempts of calls, and stays with a node until it fails. */
 export class Failover {
@@ -45,21 +58,31 @@ export class Failover {
     this.watchdog = new Watchdog(transports);
   }
 
+  /** The node at which the next call starts. */
+  get currentTransport(): Transport {
+    return this.transports[this.current] as Transport;
+  }
+
   /** Makes later calls start at the next node, unless they have left this one already. */
   leave(transport: Transport): void {
-    if (this.transports[this.current] === transport) this.current = (this.current + 1) % this.transports.length;
+    if (this.currentTransport === transport) this.current = (this.current + 1) % this.transports.length;
+  }
+
+  /** Like `tryAll`, but throws the failure. */
+  async run<T>(policy: Policy, timeoutMs: number, signal: AbortSignal, send: (attempt: Attempt) => Promise<T>) {
+    return resultOf(await this.tryAll(policy, timeoutMs, signal, send));
   }
 
   /** `send` is called only on a connected transport. An error of it that is no RpcError ends the call. */
-  async run<T>(
+  async tryAll<T>(
     { kind, holdMs = 0, watched }: Policy,
     timeoutMs: number,
     signal: AbortSignal,
     send: (attempt: Attempt) => Promise<T>,
-  ): Promise<T> {
+  ): Promise<Outcome<T>> {
     const nodes = this.transports.length;
     const deadline = performance.now() + timeoutMs;
-    const lastStart = deadline - Math.min(timeoutMs / 5, MAX_FINAL_STRETCH_MS);
+    const lastStart = deadline - finalStretchMs(timeoutMs);
     const remaining = () => Math.max(1, Math.min(deadline - performance.now(), MAX_ATTEMPT_MS));
     const startedAt = now();
     const cancelled = () => signal.aborted;
@@ -79,20 +102,17 @@ export class Failover {
         sent = true;
         const limit = kind === "once" || watched ? Infinity : patience + holdMs;
         const attempt = { transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown };
-        if (!watched || attempt.timeoutMs <= Math.min(patience, FIRST_PATIENCE_MS)) return await send(attempt);
+        if (!watched || attempt.timeoutMs <= Math.min(patience, FIRST_PATIENCE_MS)) return { value: await send(attempt) };
         const sendUntil = (signal: AbortSignal) => send({ ...attempt, signal });
-        return await this.watchdog.guard(transport, holdMs, patience, signal, sendUntil);
+        return { value: await this.watchdog.guard(transport, holdMs, patience, signal, sendUntil) };
       } catch (thrown) {
         if (!(thrown instanceof RpcError)) throw thrown;
         if (thrown instanceof NotSentError) sent = false;
         foreign = thrown instanceof OtherClusterError;
-        const { code, message } = thrown;
-        failure = sent
-          ? classify(thrown)
-          : { error: new TroupeError(code, message), outcome: "refused", transient: code === "UNAVAILABLE" };
+        failure = sent ? classify(thrown) : classifyUnsent(thrown);
       }
 
-      if (failure.outcome === "answered") throw failure.error;
+      if (failure.outcome === "answered") return failure;
       const retryRefused = kind === "virtual" && unknown && failure.error.reason === "CONNECTION_LOST";
       unknown ||= kind !== "read" && failure.outcome === "unknown";
       // What a node said is more useful than that another is down.
@@ -107,6 +127,6 @@ export class Failover {
       if (pause > 0) await sleep(pause, signal);
     }
     if (error === undefined || cancelled()) error = new TroupeError("CANCELLED", "the call was cancelled");
-    throw unknown ? new UnknownOutcomeError(error) : error;
+    return { error, outcome: unknown ? "unknown" : "refused", transient: false };
   }
 }

@@ -33,10 +33,12 @@ function secureClient(endpoint: string, { ca, cert, key }: Certificates, livenes
 export class Channel {
   readonly client: grpc.Client;
   readonly liveness = new Liveness(
-    () => this.calls > 0,
+    () => this.busy.size > 0,
     () => this.retired,
   );
-  private calls = 0;
+  private readonly calls = new Set<grpc.ClientUnaryCall>();
+  /** The calls that are not idle streams. */
+  private readonly busy = new Set<grpc.ClientUnaryCall>();
   private retired = false;
 
   constructor(
@@ -56,18 +58,28 @@ export class Channel {
   /** Keeps the channel open for the call, and cancels that with the signal. */
   track(call: grpc.ClientUnaryCall, signal: AbortSignal): void {
     const cancel = () => call.cancel();
-    this.calls++;
+    this.calls.add(call);
+    this.setIdle(call, false);
     signal.addEventListener("abort", cancel);
     call.on("status", () => {
       signal.removeEventListener("abort", cancel);
-      if (--this.calls === 0 && this.retired) this.client.close();
+      this.setIdle(call, true);
+      this.calls.delete(call);
+      if (this.calls.size === 0 && this.retired) this.client.close();
     });
     if (signal.aborted) cancel();
+  }
+
+  /** grpc-js keeps the process alive for as long as any stream is open, but an idle one must let it exit. */
+  setIdle(call: grpc.ClientUnaryCall, idle: boolean): void {
+    if (idle) this.busy.delete(call);
+    else if (this.calls.has(call)) this.busy.add(call);
+    this.liveness.holdProcess();
   }
 
   /** Closes the channel once its calls have ended. */
   retire(): void {
     this.retired = true;
-    if (this.calls === 0) this.client.close();
+    if (this.calls.size === 0) this.client.close();
   }
 }

@@ -27,6 +27,7 @@ export class Liveness {
   connectedAt = -Infinity;
   /** When part of a large message last arrived on the newest connection. Each connection has its own object. */
   transfer = { at: -Infinity };
+  private readonly sockets = new Set<Socket>();
 
   constructor(
     private readonly hasCalls: () => boolean,
@@ -49,13 +50,23 @@ export class Liveness {
     return credentials;
   }
 
+  /** Lets the sockets keep the process alive only while calls wait. */
+  holdProcess(): void {
+    for (const socket of this.sockets) {
+      if (this.hasCalls()) socket.ref();
+      else socket.unref();
+    }
+  }
+
   private watch(socket: Socket, secured: { socket?: Socket }): void {
     this.connectedAt = performance.now();
+    this.sockets.add(socket);
     const transfer = (this.transfer = { at: -Infinity });
     let [bytesRead, silentTicks] = [0, 0];
     const timer = setInterval(() => {
       if (socket.destroyed) {
         clearInterval(timer);
+        this.sockets.delete(socket);
       } else if (socket.bytesRead !== bytesRead) {
         if (socket.bytesRead - bytesRead >= MIN_TRANSFER_BYTES) transfer.at = performance.now();
         [bytesRead, silentTicks, this.heardAt] = [socket.bytesRead, 0, performance.now()];

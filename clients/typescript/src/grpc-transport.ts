@@ -5,10 +5,20 @@ import type { ClusterBinding } from "./cluster-binding.js";
 import type { Credentials } from "./credentials.js";
 import { codeOf } from "./errors.js";
 import { Channel } from "./grpc-channel.js";
+import { acceptsConnections } from "./grpc-dial.js";
 import { decodeStatus } from "./grpc-status.js";
 import { NotSentError, RpcError, StaleCredentialsError } from "./transport.js";
 import type { RpcOptions, Transport, TransportStream, UnaryOptions } from "./transport.js";
 import { pathOf } from "./wire.js";
+
+/** A stream that stays open between the calls that it carries. */
+export interface SharedStream extends TransportStream {
+  progressAt(): number;
+  /** An idle stream does not keep the process alive, and its node may be silent. */
+  setIdle(idle: boolean): void;
+  /** Whether a new stream would have other credentials, another connection or another cluster. */
+  superseded(): boolean;
+}
 
 const CLUSTER_HEADER = "troupe-cluster";
 // How old the contents of credential files may be: normally, and after a connection has failed.
@@ -32,7 +42,7 @@ export class GrpcTransport implements Transport {
   private closed = false;
 
   constructor(
-    private readonly endpoint: string,
+    readonly endpoint: string,
     private readonly credentials: Credentials,
     private readonly serverName: string | undefined,
     private readonly cluster: ClusterBinding,
@@ -48,25 +58,47 @@ export class GrpcTransport implements Transport {
     return this.channel.liveness.connectedAt;
   }
 
+  /** When part of a large message last arrived, by performance.now(). */
+  get progressAt(): number {
+    return this.channel.liveness.transfer.at;
+  }
+
+  /** Whether there is a connection with the current certificates, so that `ready` would have nothing to do. */
+  get connected(): boolean {
+    this.credentials.refresh(REFRESH_MS);
+    return !this.closed && this.channel.certificates === this.credentials.certificates && this.channel.connected;
+  }
+
   async ready(timeoutMs: number, signal: AbortSignal): Promise<void> {
     const { credentials } = this;
     if (this.closed) throw new NotSentError("UNAVAILABLE", "the client is closed");
-    credentials.refresh(REFRESH_MS);
-    if (this.channel.certificates !== credentials.certificates) {
-      // Calls in progress stay on the old connection, for as long as the node accepts its certificate.
-      this.channel.retire();
-      this.channel = new Channel(this.endpoint, credentials.certificates, this.serverName);
-    }
-    if (this.connected()) return;
+    if (this.connected) return;
+    // Calls in progress stay on the old connection, for as long as the node accepts its certificate.
+    if (this.channel.certificates !== credentials.certificates) this.disconnect();
     try {
       // Unlike the channel's state, a call says why it could not connect.
       await this.call("/grpc.health.v1.Health/Check", new Uint8Array(), { timeoutMs, signal });
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      if (this.connected() && error.code !== "DEADLINE_EXCEEDED") return;
+      if (this.channel.connected && error.code !== "DEADLINE_EXCEEDED") return;
       credentials.refresh(REFRESH_AFTER_FAILURE_MS);
       throw new RpcError("UNAVAILABLE", `cannot connect to ${this.endpoint}: ${error.message}`);
     }
+  }
+
+  /** Like `ready`, for an address that may well lead nowhere. */
+  async tryConnect(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    // grpc-js cannot abandon a dial that gets no reply, which would keep the process alive for minutes.
+    if (!this.connected && !(await acceptsConnections(this.endpoint, timeoutMs, signal))) return false;
+    await this.ready(timeoutMs, signal).catch(() => undefined);
+    return this.connected;
+  }
+
+  /** Closes the connection once its calls have ended. A later call makes a new one. */
+  disconnect(): void {
+    if (this.closed) return;
+    this.channel.retire();
+    this.channel = new Channel(this.endpoint, this.credentials.certificates, this.serverName);
   }
 
   unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array> {
@@ -74,18 +106,28 @@ export class GrpcTransport implements Transport {
   }
 
   stream(method: DescMethod, firstRequest: Uint8Array, { signal, traceparent }: RpcOptions): TransportStream {
+    const stream = this.sharedStream(method, signal, traceparent);
+    stream.send(firstRequest);
+    return stream;
+  }
+
+  sharedStream(method: DescMethod, signal: AbortSignal, traceparent?: string): SharedStream {
     const { channel, metadata, errorOf, outdated } = this.prepare(traceparent);
     const call = channel.client.makeBidiStreamRequest(pathOf(method), toBuffer, fromBuffer, metadata);
     // receive() reports errors, but nobody may be reading when one occurs.
     call.on("error", () => undefined);
-    call.write(firstRequest);
-    this.observeCluster(call);
+    // A stream that was opened before the client knew its cluster has not been checked by the node.
+    let cluster = this.cluster.id;
+    this.observeCluster(call, (named) => (cluster ??= named));
     channel.track(call, signal);
+    const { connectedAt } = this;
     const responses = call[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>;
     const { transfer } = channel.liveness;
     return {
       outdated,
       progressAt: () => transfer.at,
+      setIdle: (idle) => channel.setIdle(call, idle),
+      superseded: () => outdated() || !this.connected || this.connectedAt !== connectedAt || this.cluster.id !== cluster,
       send(request) {
         if (call.writable) call.write(request);
       },
@@ -104,7 +146,12 @@ export class GrpcTransport implements Transport {
   }
 
   spare(): Transport {
-    return new GrpcTransport(this.endpoint, this.credentials, this.serverName, this.cluster);
+    return this.to(this.endpoint);
+  }
+
+  /** Makes a transport with the same credentials and cluster. */
+  to(address: string): GrpcTransport {
+    return new GrpcTransport(address, this.credentials, this.serverName, this.cluster);
   }
 
   close(): void {
@@ -126,17 +173,16 @@ export class GrpcTransport implements Transport {
     });
   }
 
-  private observeCluster(call: grpc.ClientUnaryCall): void {
+  private observeCluster(call: grpc.ClientUnaryCall, onCluster?: (cluster: string) => void): void {
     const observe = (metadata: grpc.Metadata) => {
-      for (const cluster of metadata.get(CLUSTER_HEADER)) this.cluster.observe(this.endpoint, cluster.toString());
+      for (const cluster of metadata.get(CLUSTER_HEADER).map(String)) {
+        onCluster?.(cluster);
+        this.cluster.observe(this.endpoint, cluster);
+      }
     };
     call.on("metadata", observe);
     // A response without messages has only trailers.
     call.on("status", ({ metadata }: grpc.StatusObject) => observe(metadata));
-  }
-
-  private connected(): boolean {
-    return this.channel.connected;
   }
 
   /** Chooses the credentials of a call. `errorOf` and `outdated` know which they were. */
@@ -150,9 +196,10 @@ export class GrpcTransport implements Transport {
     if (this.cluster.id !== undefined) metadata.set(CLUSTER_HEADER, this.cluster.id);
     const outdated = (maxAgeMs = REFRESH_MS) => {
       credentials.refresh(maxAgeMs);
+      if (credentials.token !== token) return true;
       // A new CA does not change who the caller is.
-      const [used, latest] = [channel, credentials].map(({ certificates }) => certificates?.cert?.toString());
-      return credentials.token !== token || latest !== used;
+      const [used, latest] = [channel.certificates?.cert, credentials.certificates?.cert];
+      return latest !== used && latest?.toString() !== used?.toString();
     };
     const errorOf = (status: grpc.StatusObject) => {
       const error = rpcError(status);

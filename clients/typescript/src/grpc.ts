@@ -1,15 +1,18 @@
-// The transport for Node. Only it, grpc-*.ts, credentials.ts and the test kit may use Node's APIs.
+// Connects from Node. Only this file, grpc-*.ts, routing/, credentials.ts and the test kit may use Node's APIs.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { hostname } from "node:os";
 import { basename } from "node:path";
 
 import { keepChainsIn } from "./call-chain.js";
+import type { KeyRouter } from "./caller.js";
 import { type Client, type ClientOptions, newClient, settingsOf } from "./client.js";
 import { ClusterBinding } from "./cluster-binding.js";
 import { type CredentialOptions, Credentials, withEnvironment } from "./credentials.js";
 import { type EndpointOptions, listEndpoints } from "./endpoints.js";
 import { invalid } from "./errors.js";
 import { GrpcTransport } from "./grpc-transport.js";
+import { RouteTable } from "./routing/route-table.js";
+import { Router } from "./routing/router.js";
 import type { Transport } from "./transport.js";
 
 export interface ConnectOptions extends ClientOptions, CredentialOptions, EndpointOptions {
@@ -18,21 +21,27 @@ export interface ConnectOptions extends ClientOptions, CredentialOptions, Endpoi
    * and the credentials that other options leave out from the CLI's other variables.
    */
   endpoints?: string | readonly string[];
+  /**
+   * Never connects to the other addresses that nodes advertise. By default, a key call goes to the leader of its shard
+   * if that can be reached. Without `endpoints`, the default comes from TROUPE_ENDPOINTS_ONLY.
+   */
+  endpointsOnly?: boolean;
 }
 
 const DEFAULT_ENDPOINT = "127.0.0.1:7101";
 
 /** Makes a client. Connections are opened on first use. */
 export function connect(options: ConnectOptions = {}): Client {
-  return clientOver(transportsOf(options), options);
+  const transports = transportsOf(options);
+  return clientOver(transports, options, new Router(new RouteTable(transports, isEndpointsOnly(options))));
 }
 
-export function clientOver(transports: readonly Transport[], options: ClientOptions): Client {
+export function clientOver(transports: readonly Transport[], options: ClientOptions, router?: KeyRouter): Client {
   keepChainsIn(new AsyncLocalStorage());
-  return newClient(transports, options, processName());
+  return newClient(transports, options, processName(), router);
 }
 
-export function transportsOf(options: ConnectOptions): Transport[] {
+export function transportsOf(options: ConnectOptions): GrpcTransport[] {
   const { endpoints = process.env.TROUPE_ENDPOINT || DEFAULT_ENDPOINT } = options;
   const given = options.endpoints === undefined ? withEnvironment(options) : options;
   const { log } = settingsOf(options);
@@ -40,6 +49,11 @@ export function transportsOf(options: ConnectOptions): Transport[] {
   const addresses = listEndpoints(endpoints, options).map(addressOf);
   const cluster = new ClusterBinding(addresses, log);
   return addresses.map((address) => new GrpcTransport(address, credentials, options.tls?.serverName, cluster));
+}
+
+function isEndpointsOnly({ endpoints, endpointsOnly }: ConnectOptions): boolean {
+  const variable = endpoints === undefined ? process.env.TROUPE_ENDPOINTS_ONLY : undefined;
+  return endpointsOnly ?? (variable === "true" || variable === "1");
 }
 
 function addressOf(endpoint: string): string {

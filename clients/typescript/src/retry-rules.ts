@@ -3,7 +3,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { type Code, ConditionFailedError, type Reason, TroupeError } from "./errors.js";
 import { CallError_Delivery, CallError_Reason, CallErrorSchema } from "./gen/troupe/actor/v1/actor_pb.js";
 import { KeyStateSchema, NotAppliedSchema } from "./gen/troupe/kv/v1/kv_pb.js";
-import { type RpcError, StaleCredentialsError } from "./transport.js";
+import { NotSentError, type RpcError, StaleCredentialsError } from "./transport.js";
 
 /** What a failed attempt means for its call. */
 export interface Failure {
@@ -34,8 +34,14 @@ function classifyCallError({ code, message }: RpcError, encoded: Uint8Array): Fa
   };
 }
 
-/** Classifies the error of a request that was sent. */
+/** Classifies the error of a request that never left this process. */
+export function classifyUnsent({ code, message }: RpcError): Failure {
+  return { error: new TroupeError(code, message), outcome: "refused", transient: code === "UNAVAILABLE" };
+}
+
+/** Classifies the error of a request that was given to a transport. */
 export function classify(failed: RpcError): Failure {
+  if (failed instanceof NotSentError) return classifyUnsent(failed);
   const failure = classifyStatus(failed);
   return failed instanceof StaleCredentialsError ? { ...failure, transient: true } : failure;
 }

@@ -24,7 +24,7 @@ interface NodeHealth {
 }
 
 /** Adds up a node's silence in ticks, so that a blocked or starved event loop does not blame the node. */
-class Silence {
+export class Silence {
   private ms = 0;
   private tickedAt = -Infinity;
   private since = -Infinity;

@@ -52,7 +52,7 @@ export class RealNode implements Backend, Transport {
 
   constructor(private readonly process: NodeProcess) {
     this.endpoint = process.endpoint;
-    [this.inner] = transportsOf({ endpoints: this.endpoint }) as [Transport];
+    this.inner = transportsOf({ endpoints: this.endpoint })[0] as Transport;
     this.caller = new Caller([this.inner], settingsOf({}));
   }
 

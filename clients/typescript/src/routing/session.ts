@@ -1,0 +1,172 @@
+import type { DescMethod } from "@bufbuild/protobuf";
+
+import { messageOf } from "../errors.js";
+import { KvService, type Routes, type Routes_Identity, SessionRequestSchema } from "../gen/troupe/kv/v1/kv_pb.js";
+import type { GrpcTransport, SharedStream } from "../grpc-transport.js";
+import { classify } from "../retry-rules.js";
+import { after, type Moment, msSince } from "../time.js";
+import { RpcError } from "../transport.js";
+import { encode } from "../wire.js";
+import { decodeResponse, encodeCalls, type WireCall } from "./session-wire.js";
+
+/** One attempt of a key call. */
+export interface SessionCall {
+  readonly id: number;
+  readonly method: DescMethod;
+  readonly request: Uint8Array;
+  readonly isRead: boolean;
+  readonly startedAt: Moment;
+  readonly timeoutMs: number;
+  /** The session on which it has been sent. */
+  session?: Session;
+  settle(result: Uint8Array | RpcError): void;
+}
+
+export interface SessionEvents {
+  onResponse(): void;
+  onRoutes(routes: Routes): void;
+  /** The session has ended. Its own calls have failed already. */
+  onEnd(error: RpcError): void;
+}
+
+export type IdentityCheck = (sender: Routes_Identity | undefined) => boolean;
+
+/** The call's answer would have waited behind a large one. Its retry needs a stream of its own. */
+export class BlockedError extends RpcError {}
+
+// A call without a request makes the node send its routes, which say who it is.
+const WHO_ARE_YOU = encode(SessionRequestSchema, { calls: [{}] });
+const IDENTITY_TIMEOUT_MS = 1000;
+const MAX_NODE_TIMEOUT_MS = 30_000;
+const MAX_BATCH_BYTES = 256 << 10;
+const SLOW_CALL_MS = 500;
+const TICK_MS = 250;
+const MAX_BLOCKED_TICKS = 2;
+
+/** One KvService.Session stream, and the calls that wait for their answers on it. */
+export class Session {
+  /** Calls may be sent. With an identity check, that is only after the node has passed it. */
+  confirmed: boolean;
+  private readonly stream: SharedStream;
+  private readonly controller = new AbortController();
+  /** By their IDs, the oldest first. */
+  private readonly calls = new Map<number, { call: SessionCall; sentAt: number }>();
+  private readonly ticker = setInterval(() => this.checkBlockage(), TICK_MS).unref();
+  private readonly stopIdentityTimer?: () => void;
+  private responded = false;
+  private retired = false;
+  private blockedTicks = 0;
+  private progressAt = -Infinity;
+
+  constructor(
+    private readonly transport: GrpcTransport,
+    private readonly events: SessionEvents,
+    private readonly isExpected?: IdentityCheck,
+  ) {
+    this.stream = transport.sharedStream(KvService.method.session, this.controller.signal);
+    this.confirmed = isExpected === undefined;
+    if (!this.confirmed) {
+      this.stream.send(WHO_ARE_YOU);
+      this.stopIdentityTimer = after(IDENTITY_TIMEOUT_MS, () => this.close("the node did not say who it is"));
+    }
+    void this.receiveAll();
+  }
+
+  /** Whether new calls belong on this session. */
+  get usable(): boolean {
+    if (this.retired || this.stream.superseded()) return false;
+    // A node starts only a few of a session's reads at a time, so new calls might have to wait for slow ones.
+    const oldest = this.calls.values().next().value;
+    return oldest === undefined || performance.now() - oldest.sentAt < SLOW_CALL_MS;
+  }
+
+  send(calls: readonly SessionCall[]): void {
+    const sentAt = performance.now();
+    let batch: WireCall[] = [];
+    let batchBytes = 0;
+    for (const call of calls) {
+      if (batchBytes >= MAX_BATCH_BYTES) {
+        this.stream.send(encodeCalls(batch));
+        [batch, batchBytes] = [[], 0];
+      }
+      const { id, method, request } = call;
+      const leftMs = Math.ceil(call.timeoutMs - msSince(call.startedAt));
+      batch.push({ id, method, request, timeoutMs: Math.min(Math.max(leftMs, 1), MAX_NODE_TIMEOUT_MS) });
+      batchBytes += request.length;
+      call.session = this;
+      this.calls.set(id, { call, sentAt });
+    }
+    this.stream.send(encodeCalls(batch));
+    this.stream.setIdle(false);
+  }
+
+  /** Stops waiting for a call's answer. The call may still occupy the node and the stream, so no others follow it. */
+  withdraw({ id }: SessionCall): void {
+    this.calls.delete(id);
+    this.retire();
+  }
+
+  /** Closes the session once its calls have ended. */
+  retire(): void {
+    this.retired = true;
+    if (this.calls.size === 0) this.close("it has been replaced");
+  }
+
+  close(reason: string): void {
+    this.end(new RpcError("UNAVAILABLE", `the session with ${this.transport.endpoint} has ended: ${reason}`));
+  }
+
+  private async receiveAll(): Promise<void> {
+    try {
+      for (let message; (message = await this.stream.receive()) && !this.controller.signal.aborted;) {
+        this.take(message);
+      }
+      this.close("the node has closed it");
+    } catch (error) {
+      // A stream's status is never the answer to a call. It speaks for all calls only if it has turned them away.
+      if (error instanceof RpcError && !this.responded && classify(error).outcome === "refused") this.end(error);
+      else this.close(messageOf(error));
+    }
+  }
+
+  private take(message: Uint8Array): void {
+    const { answers, routes } = decodeResponse(message);
+    if (!this.confirmed) {
+      if (!this.isExpected?.(routes?.sender)) throw new Error("another node answers at that address");
+      this.confirmed = true;
+      this.stopIdentityTimer?.();
+    }
+    this.responded = true;
+    this.blockedTicks = 0;
+    // A superseded stream may lead to another cluster.
+    if (routes && !this.stream.superseded()) this.events.onRoutes(routes);
+    for (const { id, result } of answers) {
+      this.calls.get(id)?.call.settle(result);
+      this.calls.delete(id);
+    }
+    if (this.calls.size === 0) this.stream.setIdle(true);
+    this.events.onResponse();
+    if (this.retired) this.retire();
+  }
+
+  /** On a slow link, one large value delays all answers behind it. Nothing tells which read has asked for it. */
+  private checkBlockage(): void {
+    const progressAt = this.stream.progressAt();
+    const receiving = progressAt > this.progressAt;
+    this.progressAt = progressAt;
+    if (!receiving || this.calls.size < 2 || ![...this.calls.values()].some(({ call }) => call.isRead)) return;
+    if (++this.blockedTicks > MAX_BLOCKED_TICKS) {
+      this.end(new BlockedError("UNAVAILABLE", `a large value from ${this.transport.endpoint} has delayed the answer`));
+    }
+  }
+
+  private end(error: RpcError): void {
+    if (this.controller.signal.aborted) return;
+    this.controller.abort(null);
+    clearInterval(this.ticker);
+    this.stopIdentityTimer?.();
+    for (const { call } of this.calls.values()) call.settle(error);
+    this.calls.clear();
+    this.events.onEnd(error);
+  }
+}

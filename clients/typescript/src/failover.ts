@@ -102,7 +102,8 @@ export class Failover {
         sent = true;
         const limit = kind === "once" || watched ? Infinity : patience + holdMs;
         const attempt = { transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown };
-        if (!watched || attempt.timeoutMs <= Math.min(patience, FIRST_PATIENCE_MS)) return { value: await send(attempt) };
+        const isBrief = attempt.timeoutMs <= Math.min(patience, FIRST_PATIENCE_MS);
+        if (!watched || isBrief) return { value: await send(attempt) };
         const sendUntil = (signal: AbortSignal) => send({ ...attempt, signal });
         return { value: await this.watchdog.guard(transport, holdMs, patience, signal, sendUntil) };
       } catch (thrown) {

@@ -127,7 +127,8 @@ export class GrpcTransport implements Transport {
       outdated,
       progressAt: () => transfer.at,
       setIdle: (idle) => channel.setIdle(call, idle),
-      superseded: () => outdated() || !this.connected || this.connectedAt !== connectedAt || this.cluster.id !== cluster,
+      superseded: () =>
+        outdated() || !this.connected || this.connectedAt !== connectedAt || this.cluster.id !== cluster,
       send(request) {
         if (call.writable) call.write(request);
       },

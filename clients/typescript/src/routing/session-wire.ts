@@ -2,7 +2,8 @@
 import { type DescField, type DescMessage, type DescMethod, fromBinary } from "@bufbuild/protobuf";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
-import { type Routes, RoutesSchema, SessionRequest_CallSchema, SessionRequestSchema } from "../gen/troupe/kv/v1/kv_pb.js";
+import { type Routes, RoutesSchema } from "../gen/troupe/kv/v1/kv_pb.js";
+import { SessionRequest_CallSchema, SessionRequestSchema } from "../gen/troupe/kv/v1/kv_pb.js";
 import { SessionResponse_AnswerSchema, SessionResponseSchema } from "../gen/troupe/kv/v1/kv_pb.js";
 import { decodeStatus } from "../grpc-status.js";
 import { RpcError } from "../transport.js";

@@ -1,0 +1,135 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { test, type TestContext } from "node:test";
+
+import { status } from "@grpc/grpc-js";
+
+import { text } from "../src/index.js";
+import { until } from "./fake-socket.js";
+import { failure, open, SessionNode } from "./session-node.js";
+
+const LONG = { timeoutMs: 60_000 };
+const known = (code: string) => ({ name: "TroupeError", code });
+const unknown = (code: string) => ({ name: "UnknownOutcomeError", code });
+
+async function start(t: TestContext) {
+  const node = await SessionNode.start(t);
+  return { node, kv: open(t, { endpoints: node.address }).kv };
+}
+
+/** Relays one connection to the node, and lets 4 kB of its replies pass every 50 ms. */
+async function slowLinkTo(t: TestContext, node: SessionNode): Promise<string> {
+  const server = createServer((client) => {
+    const upstream = connect(Number(node.address.split(":")[1]), "127.0.0.1").on("error", () => client.destroy());
+    const timer = setInterval(() => {
+      const bytes = upstream.read(Math.min(4096, upstream.readableLength)) as Buffer | null;
+      if (bytes) client.write(bytes);
+    }, 50);
+    client.on("error", () => upstream.destroy()).pipe(upstream);
+    t.after(() => {
+      clearInterval(timer);
+      client.destroy();
+      upstream.destroy();
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test("concurrent calls share a message, and each gets its own answer", async (t) => {
+  const { node, kv } = await start(t);
+  await kv.get("first");
+  const keys = Array.from({ length: 50 }, (_, i) => `k${i}`);
+  const entries = await Promise.all(keys.map((key) => kv.get(key)));
+  assert.deepEqual(
+    entries.map((entry) => entry && text(entry.value)),
+    keys,
+  );
+  assert.deepEqual(node.batches, [1, 50]);
+});
+
+test("sampled and large calls are unary", async (t) => {
+  const { node, kv } = await start(t);
+  const trace = (flags: string) => ({ traceparent: `00-${"1".repeat(32)}-${"a".repeat(16)}-${flags}` });
+  await kv.get("sampled", trace("03"));
+  await kv.get("not sampled", trace("02"));
+  await kv.set("large", new Uint8Array(100_000));
+  assert.deepEqual([node.unary, node.keys], [["Get", "Set"], ["not sampled"]]);
+});
+
+test("writes beyond the window wait, can be given up with a known outcome, and let reads pass", async (t) => {
+  const { node, kv } = await start(t);
+  const writes = Array.from({ length: 1000 }, () => kv.set("held", "v", LONG));
+  await until(() => node.held.length === writes.length);
+  const controller = new AbortController();
+  const cancelled = kv.set("cancelled", "v", { ...LONG, signal: controller.signal });
+  const waiting = kv.set("waiting", "v", LONG);
+  await assert.rejects(kv.set("expired", "v", { timeoutMs: 50 }), known("DEADLINE_EXCEEDED"));
+  await kv.get("read");
+  controller.abort();
+  await assert.rejects(cancelled, known("CANCELLED"));
+  node.release();
+  await Promise.all([...writes, waiting]);
+  assert.deepEqual(node.keys.slice(writes.length), ["read", "waiting"]);
+});
+
+test("a write that is given up after it was sent has an unknown outcome, and others go on", async (t) => {
+  const { node, kv } = await start(t);
+  const controller = new AbortController();
+  const cancelled = kv.set("held", "v", { ...LONG, signal: controller.signal });
+  const patient = kv.set("held", "v", LONG);
+  await until(() => node.held.length === 2);
+  controller.abort();
+  await assert.rejects(cancelled, unknown("CANCELLED"));
+  await assert.rejects(kv.set("held", "v", { timeoutMs: 100 }), unknown("DEADLINE_EXCEEDED"));
+  node.release();
+  assert.equal(await patient, 1n);
+  await until(() => node.streams.every(({ cancelled }) => cancelled));
+});
+
+test("a stream's status refuses its calls only if it comes before any response", async (t) => {
+  const { node, kv } = await start(t);
+  const denyNextCall = async () => {
+    await until(() => node.held.length > 0);
+    node.held.pop()?.stream.emit("error", { code: status.PERMISSION_DENIED, details: "revoked" });
+  };
+  await Promise.all([assert.rejects(kv.set("held", "v"), known("PERMISSION_DENIED")), denyNextCall()]);
+  await kv.get("k");
+  const write = assert.rejects(kv.set("held", "v"), unknown("PERMISSION_DENIED"));
+  await Promise.all([write, denyNextCall().then(denyNextCall)]);
+});
+
+test("a transaction is unary at a node whose sessions lack transactions", async (t) => {
+  const { node, kv } = await start(t);
+  node.response = failure(status.INVALID_ARGUMENT, "the call has no request");
+  await kv.txn({ success: [{ op: "get", key: "k" }] });
+  node.response = failure(status.INVALID_ARGUMENT, "the key is too long");
+  await assert.rejects(kv.get("k"), { ...known("INVALID_ARGUMENT"), message: "the key is too long" });
+  assert.deepEqual(node.unary, ["Txn"]);
+});
+
+test("new calls leave a session that has a slow call, which stays open there", async (t) => {
+  const { node, kv } = await start(t);
+  const slow = kv.get("held", LONG);
+  await until(async () => (await kv.get("k"), node.streams.length > 1));
+  node.release();
+  assert.ok(await slow);
+  assert.deepEqual(
+    node.keys.filter((key) => key === "held"),
+    ["held"],
+  );
+  await until(() => node.streams[0]?.cancelled === true);
+});
+
+test("on a slow link, calls do not wait behind a large answer", async (t) => {
+  const node = await SessionNode.start(t);
+  const { kv } = open(t, { endpoints: await slowLinkTo(t, node), ...LONG });
+  const calls = [kv.get("held large"), kv.set("held small", "v")];
+  await until(() => node.held.length === calls.length);
+  node.held.shift()?.answer({ case: "get", value: { value: new Uint8Array(1 << 20) } });
+  node.release();
+  await Promise.all(calls);
+  assert.deepEqual(node.unary.toSorted(), ["Get", "Set"]);
+});

@@ -53,6 +53,8 @@ export class Liveness {
   /** Lets the sockets keep the process alive only while calls wait. */
   holdProcess(): void {
     for (const socket of this.sockets) {
+      // A closed socket would wait for a new connection, with one more listener each time.
+      if (socket.pending) continue;
       if (this.hasCalls()) socket.ref();
       else socket.unref();
     }

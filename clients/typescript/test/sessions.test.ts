@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 
 import { status } from "@grpc/grpc-js";
@@ -18,9 +18,11 @@ async function start(t: TestContext) {
   return { node, kv: open(t, { endpoints: node.address }).kv };
 }
 
-/** Relays one connection to the node, and lets 4 kB of its replies pass every 50 ms. */
-async function slowLinkTo(t: TestContext, node: SessionNode): Promise<string> {
+/** Relays connections to the node, and lets 4 kB of its replies pass every 50 ms. */
+async function slowLinkTo(t: TestContext, node: SessionNode) {
+  const clients: Socket[] = [];
   const server = createServer((client) => {
+    clients.push(client);
     const upstream = connect(Number(node.address.split(":")[1]), "127.0.0.1").on("error", () => client.destroy());
     const timer = setInterval(() => {
       const bytes = upstream.read(Math.min(4096, upstream.readableLength)) as Buffer | null;
@@ -35,7 +37,11 @@ async function slowLinkTo(t: TestContext, node: SessionNode): Promise<string> {
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const cut = () => {
+    server.close();
+    for (const client of clients) client.resetAndDestroy();
+  };
+  return { endpoints: `127.0.0.1:${(server.address() as AddressInfo).port}`, cut };
 }
 
 test("concurrent calls share a message, and each gets its own answer", async (t) => {
@@ -123,9 +129,23 @@ test("new calls leave a session that has a slow call, which stays open there", a
   await until(() => node.streams[0]?.cancelled === true);
 });
 
+test("a connection that breaks with many streams causes no warning", async (t) => {
+  const warn = t.mock.method(process, "emitWarning");
+  const node = await SessionNode.start(t);
+  const { endpoints, cut } = await slowLinkTo(t, node);
+  const { kv } = open(t, { endpoints });
+  await Promise.all(Array.from({ length: 20 }, () => kv.watch("k")));
+  const write = kv.set("held", "v", { timeoutMs: 3000 });
+  await until(() => node.held.length > 0);
+  cut();
+  await assert.rejects(write, unknown("UNAVAILABLE"));
+  assert.equal(warn.mock.callCount(), 0);
+});
+
 test("on a slow link, calls do not wait behind a large answer", async (t) => {
   const node = await SessionNode.start(t);
-  const { kv } = open(t, { endpoints: await slowLinkTo(t, node), ...LONG });
+  const { endpoints } = await slowLinkTo(t, node);
+  const { kv } = open(t, { endpoints, ...LONG });
   const calls = [kv.get("held large"), kv.set("held small", "v")];
   await until(() => node.held.length === calls.length);
   node.held.shift()?.answer({ case: "get", value: { value: new Uint8Array(1 << 20) } });

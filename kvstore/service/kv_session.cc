@@ -45,9 +45,11 @@ bool ReturnsValues(const kv::v1::SessionRequest::Call& call) {
   return IsRead(call) || (call.has_set() && call.set().return_previous());
 }
 
-size_t LeastExpectedOf(const kv::v1::SessionRequest::Call& call) {
-  if (call.has_get()) return 1;
-  return call.has_batch_get() ? kExpectedOfBatch : kExpectedOfWrite;
+// Guesses the size of the call's answer from that of the latest ones, which a new session lacks. Only a get may then be
+// optimistic, since it leaves out a value that turns out to be large.
+size_t ExpectedBytesOf(const kv::v1::SessionRequest::Call& call, std::optional<size_t> latest) {
+  if (call.has_get()) return std::max<size_t>(latest.value_or(kSmallValue), 1);
+  return std::max(latest.value_or(kMaxValueBytes), call.has_batch_get() ? kExpectedOfBatch : kExpectedOfWrite);
 }
 
 // That of the unary method which does the same.
@@ -241,7 +243,7 @@ bool KvSession::MayBeginRead(size_t expected) const {
 std::optional<std::pair<KvSession::Call, Duration>> KvSession::TakeWaitingRead() {
   ReleasableMutexLock lock(mutex_);
   if (waiting_reads_.empty() || ended_) return std::nullopt;
-  const size_t expected = std::max(answer_size_, LeastExpectedOf(waiting_reads_.front()));
+  const size_t expected = ExpectedBytesOf(waiting_reads_.front(), answer_size_);
   if (!MayBeginRead(expected)) {
     // The reads under way go on when they end; without any, the caller has to take something first.
     if (expected_ > 0 || std::exchange(waits_until_taken_, true)) return std::nullopt;
@@ -290,7 +292,7 @@ void KvSession::BeginGet(Call call, Duration timeout, std::vector<SmallGet>& tog
   const TraceSpan span = StartSpan(call);
   const TraceScope scope(span.ContextOr(caller_.traceparent));
   ReleasableMutexLock lock(mutex_);
-  const bool expects_small_value = answer_size_ <= kSmallValue;
+  const bool expects_small_value = ExpectedBytesOf(call, answer_size_) <= kSmallValue;
   lock.Unlock();
   Done<kv::v1::GetResponse> done = Into(call.id(), &Answer::mutable_get, span);
   if (!expects_small_value) return service_.Get(call.get(), timeout, std::move(done));
@@ -325,7 +327,7 @@ void KvSession::Finish(uint64_t id, Answer answer) {
   {
     MutexLock lock(mutex_);
     call = Release(id);
-    if (call.expected > 0) answer_size_ = std::max(bytes, answer_size_ - answer_size_ / 4);
+    if (call.expected > 0) answer_size_ = std::max(bytes, answer_size_.value_or(0) / 4 * 3);
     if (!call.cancelled && !ended_) {
       answers_bytes_ += bytes;
       *answers_.add_answers() = std::move(answer);

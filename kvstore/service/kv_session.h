@@ -115,7 +115,7 @@ class KvSession final : public EndOfTurnHook, public std::enable_shared_from_thi
   // What is expected of the reads that are with their shards; those that wait; and the size of the latest answers.
   size_t expected_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::deque<Call> waiting_reads_ TROUPE_GUARDED_BY(mutex_);
-  size_t answer_size_ TROUPE_GUARDED_BY(mutex_) = kMaxValueBytes;
+  std::optional<size_t> answer_size_ TROUPE_GUARDED_BY(mutex_);
   bool waits_until_taken_ TROUPE_GUARDED_BY(mutex_) = false;
   kv::v1::SessionResponse answers_ TROUPE_GUARDED_BY(mutex_);  // they are not sent yet
   size_t answers_bytes_ TROUPE_GUARDED_BY(mutex_) = 0;

@@ -156,15 +156,7 @@ TEST_F(KvSessionTest, LargeValuesTakeTurnsThoughSmallOnesCameBefore) {
 // The keys share a tag, and so a message to their replica.
 class GroupedGetsTest : public KvSessionTest {
  protected:
-  void SetUp() override {
-    Set("{t}small", "s").value();
-    // A new session reads one value at a time, until it has seen that they are small.
-    constexpr uint64_t kFirstGets = 50;
-    for (uint64_t id = 1; id <= kFirstGets; ++id) AddGet(id, "{t}small");
-    session_->Take(std::exchange(request_, {}));
-    AwaitAnswers(kFirstGets);
-    answers_.clear();
-  }
+  void SetUp() override { Set("{t}small", "s").value(); }
   void AddGet(uint64_t id, const std::string& key, uint32_t timeout_ms = 0) {
     auto& call = *request_.add_calls();
     call.set_id(id);
@@ -197,9 +189,9 @@ TEST_F(GroupedGetsTest, ALockedKeyDelaysOnlyItsOwnGetsEachUntilItsOwnTimeout) {
     simulator_.RunFor(absl::Milliseconds(100));
   };
   send({{"{t}locked", "new"}}, TxnPart::Phase::kLock);
-  AddGet(1, "{t}small");
   AddGet(2, "{t}locked", /*timeout_ms=*/1000);
-  AddGet(3, "{t}locked", /*timeout_ms=*/9000);
+  for (uint64_t id = 3; id <= 20; ++id) AddGet(id, "{t}locked", /*timeout_ms=*/9000);
+  AddGet(1, "{t}small");
   session_->Take(request_);
   simulator_.RunFor(absl::Milliseconds(100));
   ASSERT_EQ(answers_.size(), 1);
@@ -207,8 +199,8 @@ TEST_F(GroupedGetsTest, ALockedKeyDelaysOnlyItsOwnGetsEachUntilItsOwnTimeout) {
   AwaitAnswers(2);
   EXPECT_FALSE(ErrorOf(2).ok());
   send({}, TxnPart::Phase::kFinish);
-  AwaitAnswers(3);
-  EXPECT_EQ(answers_.at(3).get().value(), "new");
+  AwaitAnswers(20);
+  for (uint64_t id = 3; id <= 20; ++id) EXPECT_EQ(answers_.at(id).get().value(), "new");
 }
 
 TEST_F(KvSessionTest, WritesThatReturnValuesWaitForTheCallerButNotBeyondTheirTimeout) {

@@ -111,13 +111,12 @@ TEST_F(MessagingRoundTripsTest, CallsOfASessionRunSideBySide) {
                                                 .untaken = [] { return size_t{0}; },
                                                 .when_taken = [](const std::function<void()>&) {},
                                                 .end = [](const absl::Status&) {}});
-  // The first reads show the session that values are small.
-  for (const auto& [kind, trips] : {std::pair("set", 2), std::pair("get", 6), std::pair("get", 2)}) {
+  for (const char* const kind : {"set", "get"}) {
     std::string calls;
     for (int i = 0; i < 50; ++i) absl::StrAppend(&calls, "calls { id: ", i + 1, " ", kind, " { key: 'k", i, "' } }");
     all.Clear();
     session->Take(Parsed<kv::v1::SessionRequest>(calls));
-    EXPECT_LE(RoundTripsUntil([&] { return all.answers_size() == 50; }), trips) << kind;
+    EXPECT_LE(RoundTripsUntil([&] { return all.answers_size() == 50; }), 2) << kind;
     for (const auto& answer : all.answers()) EXPECT_TRUE(answer.has_set() || answer.has_get());
   }
 }

@@ -51,19 +51,21 @@ SplitAction SplitMachine::Choose(const SplitFacts& facts, Instant now) {
   // The other replicas have finished the split. Snapshots of the children will fit once this parent is erased.
   if (sealed_ && out_of_space_ && facts.order == SplitOrder::kPublished) return Release(Stage::kIdle);
   if (sealed_) return Continue(facts, now);
-  if (stage_ == Stage::kGivingUp) return GiveUpForSpace(now);
+  if (stage_ == Stage::kGivingUp) return GiveUpForSpace(facts, now);
   // Once the split is published, the peers that could send the seal may be gone.
   if (facts.order == SplitOrder::kNone || facts.order == SplitOrder::kPublished) return Release(Stage::kIdle);
   if (facts.room == DiskRoom::kEnough && !out_of_space_ && !facts.transfer_needs_space) return Continue(facts, now);
-  return GiveUpForSpace(now);
+  return GiveUpForSpace(facts, now);
 }
 
-SplitAction SplitMachine::GiveUpForSpace(Instant now) {
+SplitAction SplitMachine::GiveUpForSpace(const SplitFacts& facts, Instant now) {
   if (stage_ == Stage::kFlushed) {
     stage_ = Stage::kGivingUp;
     retry_at_ = now + kTimeToStopSeal;
   }
-  if (stage_ == Stage::kGivingUp && now < retry_at_) return SplitAction::kWait;
+  // Changes are not mirrored on a full disk. If they kept piling up in memory, the replica would stop applying entries.
+  const bool can_wait = facts.unmirrored_bytes < kMirrorBytesDuringCopy;
+  if (stage_ == Stage::kGivingUp && now < retry_at_ && can_wait) return SplitAction::kWait;
   // The copy itself may have filled the disk, and would do so again.
   needs_space_ = true;
   BackOff(now);

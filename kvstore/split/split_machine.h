@@ -100,7 +100,7 @@ class SplitMachine {
   SplitAction Choose(const SplitFacts& facts, Instant now);
   SplitAction Begin(const SplitFacts& facts, Instant now);
   SplitAction Continue(const SplitFacts& facts, Instant now) const;
-  SplitAction GiveUpForSpace(Instant now);
+  SplitAction GiveUpForSpace(const SplitFacts& facts, Instant now);
   SplitAction Release(Stage next);
   void OnNoSpace(Instant now);
   void OnSuccess(SplitAction action, const SplitOutcome& outcome, Instant now);

@@ -95,6 +95,14 @@ TEST_F(SplitMachineTest, ACompleteCopyOnAFullDiskIsDroppedOnceTheLeaderMustHaveH
   EXPECT_EQ(machine_->status(), CopyStatus::kNeedsSpace);
 }
 
+TEST_F(SplitMachineTest, ACompleteCopyOnAFullDiskIsDroppedBeforeItsBacklogWouldPauseTheShard) {
+  StepUntilItWaits();
+  facts_.room = DiskRoom::kLow;
+  EXPECT_EQ(Step(), kWait);
+  facts_.unmirrored_bytes = SplitMachine::kMirrorBytesDuringCopy;
+  EXPECT_EQ(Step(), kRelease);
+}
+
 TEST_F(SplitMachineTest, OnlyAnUnsealedCopyGivesWayToATransfer) {
   EXPECT_EQ(Step(), kReserve);
   facts_.transfer_needs_space = true;

@@ -71,8 +71,10 @@ class Splitter {
 
   bool has_split() const { return state_.sealed() || order() == split::SplitOrder::kPublished; }
   bool copying() const { return machine_.active(); }
-  // Whether the next entry may be the Seal.
-  bool awaits_seal() const { return announced_ == split::CopyStatus::kCopied; }
+  // Whether the next entry may be the Seal. A replica that has run out of space keeps a complete copy for a moment.
+  bool awaits_seal() const {
+    return announced_ == split::CopyStatus::kCopied || (announced_ == split::CopyStatus::kNeedsSpace && copying());
+  }
   bool idle() const {
     return order() == split::SplitOrder::kNone && !state_.sealed() && !copying() &&
            announced_ == split::CopyStatus::kNone;

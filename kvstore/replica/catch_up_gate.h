@@ -42,8 +42,8 @@ class CatchUpGate {
   void OnInstalled();
 
  private:
-  // Returns false, as Admits does for the message that it drops.
   bool MayUseReserve(const raft::Raft& raft, Instant now) const;
+  // Returns false, as Admits does for the message that it drops.
   bool Pause(Instant now);
   Duration MaxPause() const;
 

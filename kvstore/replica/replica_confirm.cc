@@ -47,7 +47,8 @@ void Replica::Handle(BeginTentativeRead begin, Reply<TentativeRead> reply, Conte
 void Replica::ReadAsFollower(ConfirmRead read, Reply<TentativeRead> reply, Context& context) {
   Parts& p = *parts_;
   // The round counts this replica's own term, so that term must be one that the others could rely on too.
-  const bool follows = p.published_term.has_value() && p.raft->role() == raft::Role::kFollower;
+  const bool follows =
+      p.published_term.has_value() && p.raft->role() == raft::Role::kFollower && p.raft->leader() != raft::kNobody;
   std::optional<Future<raft::LogIndex>> round;
   if (follows && !p.raft->ChangePending() && host_.begin_read_round != nullptr) {
     round = host_.begin_read_round(ReadQuorum::Of(shard_, *p.raft));

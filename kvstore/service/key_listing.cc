@@ -141,8 +141,9 @@ void KeyListing::AskNodes(const std::vector<ShardId>& shards, ReadFrom from) {
       ShardScans(), [self = shared_from_this(), followed = std::move(followed)](ShardScans scans) mutable {
         self->TakeScans(std::move(scans), std::move(followed));
       });
-  // Half of the time is left for the shards that do not answer this way.
-  const Duration timeout = std::min(kNodeScanTimeout, (deadline_ - router_.executor().Now()) / 2);
+  // The local replicas and then the leaders share this time, so that half is left for the shards that neither serves.
+  const Instant give_up = started_ + std::min(kNodeScanTimeout, (deadline_ - started_) / 2);
+  const Duration timeout = give_up - router_.executor().Now();
   for (auto& [target, scan] : by_node) {
     router_.ScanNode(target.first, std::move(scan), timeout).Then([answers](absl::StatusOr<ShardScans> scans) {
       if (scans.ok()) answers->Update([&](ShardScans& all) { std::ranges::move(*scans, std::back_inserter(all)); });

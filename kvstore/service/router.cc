@@ -488,7 +488,11 @@ template <typename M>
 Future<ResultOf<M>> Router::AskLocalLeader(ShardId shard, M message, Duration timeout) {
   Routes::Tried tried;
   const absl::StatusOr<Routes::Target> leader = routes_.Find(shard, tried);
-  if (leader.ok() && leader->here) return leader->address.Ask(std::move(message), timeout);
+  // A replica that knows no leader holds its requests. The caller of a read has a faster way, through another node.
+  const bool accepts_guess = std::is_same_v<M, WriteKeys>;
+  if (leader.ok() && leader->here && (accepts_guess || !leader->guessed)) {
+    return leader->address.Ask(std::move(message), timeout);
+  }
   return ResolvedFuture<ResultOf<M>>(absl::UnavailableError("another node leads; nothing was done"));
 }
 

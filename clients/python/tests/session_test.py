@@ -2,12 +2,13 @@
 
 import asyncio
 import socket
+import time
 import unittest
 from unittest import mock
 
 import grpc
 import troupe
-from sdk_test import ScriptedNode, until
+from sdk_test import ScriptedNode, fail, until
 from troupe import _session
 from troupe._proto import kv_pb2, status_details_pb2
 from troupe._routes import Routes
@@ -93,6 +94,23 @@ class UnaryTest(SessionNode):
         self.methods["Session"] = grpc.stream_stream_rpc_method_handler(buffer)
         self.enterContext(mock.patch("troupe._session_keeper._OPENING_TIME", 0.05))
         self.assertEqual(await self.client.set("k", "v"), UNARY)
+
+    async def test_a_write_is_not_retried_after_a_suspend_while_it_waits_for_a_stream(self) -> None:
+        async def answer(requests, context) -> kv_pb2.SetResponse:
+            if len(requests) == 1:
+                await fail(context, "DEADLINE_EXCEEDED")
+            return kv_pb2.SetResponse()
+
+        async def suspend(*_) -> None:
+            if requests:
+                self.enterContext(mock.patch("time.time", return_value=time.time() + 3600))
+
+        del self.methods["Session"]
+        requests = self.serve("Set", kv_pb2.SetRequest, answer)
+        self.enterContext(mock.patch.object(SessionKeeper, "await_opening", suspend))
+        with self.assertRaises(troupe.UnknownOutcomeError):
+            await self.client.set("k", "v")
+        self.assertEqual(len(requests), 1)
 
 
 class OutcomeTest(SessionNode):

@@ -91,6 +91,10 @@ class Attempts(Generic[R]):
         # The latest failure that says something about the cluster.
         self.failure: Failure | None = None
 
+    def may_send(self) -> bool:
+        """False if an earlier attempt may have taken effect, and the cluster may have forgotten its request ID."""
+        return not (self.doubt or self.hedged) or time.time() <= self.id_expires
+
     def record(self, result: R | Failure) -> R | Failure:
         """Returns the result of the attempt, which is a failure too if the check finds one in the response."""
         if self._check and not isinstance(result, Failure):
@@ -395,11 +399,14 @@ class Connection:
         # The files may have changed while it was connecting.
         version = self.credentials.version if link.pem == self.credentials.pem else -1
         try:
-            if (attempts.doubt or attempts.hedged) and time.time() > attempts.id_expires:
+            if stream and attempts.may_send():
+                result = await self._watchdog.guard(node, hold, limit, stream(node))
+                if result is not None:
+                    return result
+            # The request ID may also have expired while the call was waiting for a stream.
+            if not attempts.may_send():
                 late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
                 return Failure(late, transient=False)
-            if stream and (result := await self._watchdog.guard(node, hold, limit, stream(node))) is not None:
-                return result
             watched = hold < math.inf and not rpc.path.startswith(_URGENT_SERVICES)
             timeout = min(hold + (math.inf if watched else limit), deadline - time.monotonic())
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.

@@ -16,7 +16,7 @@ from troupe._session_keeper import SessionKeeper
 
 SAMPLED = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 # The version with which the scripted node answers a set.
-STREAMED, UNARY = 1, 2
+STREAMED, UNARY, BY_LEADER = 1, 2, 3
 HELD = None
 
 
@@ -31,6 +31,7 @@ class SessionNode(ScriptedNode):
         await super().asyncSetUp()
         self.scripts = {b"held": HELD}
         self.calls, self.cancelled = [], []
+        self.routes = None
         # The contexts of all streams, and of those that no longer answer or have ended.
         self.streams, self.frozen, self.ended = [], [], []
         self.methods["Session"] = grpc.stream_stream_rpc_method_handler(
@@ -48,8 +49,11 @@ class SessionNode(ScriptedNode):
                 if isinstance(answer, grpc.StatusCode):
                     await context.abort(answer, "scripted")
                 if answer:
-                    await context.write(kv_pb2.SessionResponse(answers=[{"id": call.id, **answer}]))
+                    await self._reply(context, call, answer)
         self.ended.append(context)
+
+    async def _reply(self, context, call: kv_pb2.SessionRequest.Call, answer: dict) -> None:
+        await context.write(kv_pb2.SessionResponse(answers=[{"id": call.id, **answer}], routes=self.routes))
 
     def _answer(self, call: kv_pb2.SessionRequest.Call) -> dict | grpc.StatusCode | None:
         if call.HasField("cancel"):
@@ -209,6 +213,46 @@ def led_by(leader: int, term: int, *nodes: str, node_id: str = "member") -> kv_p
     """The routes of a cluster with one shard."""
     shard = {"last_slot": 65535, "leader": leader, "term": term}
     return kv_pb2.Routes(nodes=nodes, identities=[{"node_id": node_id}] * len(nodes), shards=[shard])
+
+
+class LedNode(SessionNode):
+    """The endpoint advertises a leader for all keys, which follows `leader_scripts`. The client has found it."""
+
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.leader_scripts, self.leader_streams = {b"stuck": HELD}, []
+        session = grpc.stream_stream_rpc_method_handler(
+            self._serve_leader, kv_pb2.SessionRequest.FromString, kv_pb2.SessionResponse.SerializeToString
+        )
+        service = grpc.method_handlers_generic_handler("troupe.kv.v1.KvService", {"Session": session})
+        server = grpc.aio.server(handlers=[service])
+        self.routes = led_by(1, 1, f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}")
+        self.routes.sender.node_id = "member"
+        await server.start()
+        self.addAsyncCleanup(server.stop, None)
+        self.addAsyncCleanup(self.client.close)
+        async with asyncio.timeout(30):
+            while await self.client.set("k", "v") != BY_LEADER:
+                pass
+
+    async def _serve_leader(self, requests, context) -> None:
+        self.leader_streams.append(context)
+        async for request in requests:
+            for call in request.calls:
+                scripted = self.leader_scripts.get(call.set.key, {"set": {"version": BY_LEADER}})
+                if answer := scripted if call.HasField("set") else self._answer(call):
+                    await self._reply(context, call, answer)
+
+
+class LeaderTest(LedNode):
+    async def test_a_leader_that_refuses_one_call_still_gets_the_others(self) -> None:
+        self.leader_scripts[b"refused"] = error(troupe.Code.UNAVAILABLE)
+        self.assertEqual(await self.client.set("refused", "v"), STREAMED)
+        self.assertEqual((await self.client.set("k", "v"), len(self.leader_streams)), (BY_LEADER, 1))
+
+    async def test_a_silent_leader_gets_no_calls_for_a_while(self) -> None:
+        self.enterContext(mock.patch("troupe._session_keeper._FIRST_PAUSE", 60))
+        self.assertEqual([await self.client.set(key, "v") for key in ("stuck", "k")], [STREAMED, STREAMED])
 
 
 class RoutesTest(unittest.TestCase):

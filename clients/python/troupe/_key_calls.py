@@ -17,7 +17,7 @@ from ._routes import Routes
 from ._session import UNKNOWN_KIND, Session, StreamedCall
 from ._session_keeper import SessionKeeper
 from ._tracing import is_sampled
-from .errors import OverloadedError, UnavailableError
+from .errors import UnavailableError
 
 R = TypeVar("R")
 
@@ -80,7 +80,8 @@ class KeyCalls:
                 leader.suspend()
                 return await self._hedge(call, attempts)
             outcome = await call.finish()
-        if isinstance(outcome, Failure) and outcome.transient and not isinstance(outcome.error, OverloadedError):
+        # An error that the node has answered may concern only one shard, so only a broken stream counts against it.
+        if isinstance(outcome, Failure) and session.is_closed:
             leader.suspend()
         result = attempts.record(outcome)
         if isinstance(result, Failure) and result.transient and time.monotonic() < attempts.last_start:

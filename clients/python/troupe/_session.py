@@ -131,6 +131,7 @@ class Session:
         self._expects_response = False
         # False once it is retired or closed. `start` must not be called then.
         self.takes_calls = True
+        self.is_closed = False
 
     async def handshake(self) -> kv_pb2.Routes:
         """Returns the node's routes, which may be empty. Raises StatusError unless the node admits the stream."""
@@ -159,7 +160,7 @@ class Session:
 
     async def close(self, reason: str) -> None:
         """The status of a stream is never the answer to a call, so those in flight are left in doubt."""
-        self.takes_calls, is_busy = False, bool(self._in_flight)
+        self.takes_calls, self.is_closed, is_busy = False, True, bool(self._in_flight)
         for call in self._queued.values():
             call.end(Failure(UnavailableError(reason), transient=True))
         for call in self._in_flight.values():

@@ -1,6 +1,7 @@
 """The rules for streamed and routed key requests that clients/conformance cannot observe, against a scripted node."""
 
 import asyncio
+import itertools
 import socket
 import time
 import unittest
@@ -9,7 +10,8 @@ from unittest import mock
 import grpc
 import troupe
 from sdk_test import ScriptedNode, fail, until
-from troupe import _session
+from troupe import _relay, _session
+from troupe._connection import Connection
 from troupe._proto import kv_pb2, status_details_pb2
 from troupe._routes import Routes
 from troupe._session_keeper import SessionKeeper
@@ -253,6 +255,21 @@ class LeaderTest(LedNode):
     async def test_a_silent_leader_gets_no_calls_for_a_while(self) -> None:
         self.enterContext(mock.patch("troupe._session_keeper._FIRST_PAUSE", 60))
         self.assertEqual([await self.client.set(key, "v") for key in ("stuck", "k")], [STREAMED, STREAMED])
+
+
+class RelayTest(LedNode):
+    """The client uses gRPC through another process, as it does after a fork."""
+
+    def setUp(self) -> None:
+        self.enterContext(mock.patch.object(Connection, "_channel_type", _relay.RelayedChannel))
+
+    async def test_a_call_ends_at_its_deadline_while_the_relay_is_frozen(self) -> None:
+        with mock.patch.object(_relay._Relay, "send", side_effect=itertools.count(-1, -1)):
+            write = asyncio.create_task(self.client.set("k", "v", timeout=0.5))
+            self.addCleanup(write.cancel)
+            await asyncio.wait([write], timeout=3)
+        self.assertTrue(write.done())
+        self.assertIsInstance(write.exception(), troupe.UnknownOutcomeError)
 
 
 class RoutesTest(unittest.TestCase):

@@ -32,6 +32,9 @@ main()
 _REMEDY = "make the first call after the fork, or use multiprocessing's start method 'spawn'"
 # Lets gRPC's own error arrive first.
 _MARGIN = 0.1
+# The relay may be frozen or overloaded. It probes the node to detect congestion, but knows of a transfer at once.
+_CONGESTION_CHECK_TIMEOUT = 5.0
+_TRANSFER_CHECK_TIMEOUT = 0.1
 
 
 def _frame(*message: object) -> bytes:
@@ -156,14 +159,14 @@ class RelayedChannel(Channel):
         return bool(await self._relay.ask(self._number, "connect", timeout, timeout=timeout))
 
     async def is_congested(self) -> bool:
-        return await self._holds("is_congested")
+        return await self._holds("is_congested", _CONGESTION_CHECK_TIMEOUT)
 
     async def is_transferring(self) -> bool:
-        return await self._holds("is_transferring")
+        return await self._holds("is_transferring", _TRANSFER_CHECK_TIMEOUT)
 
-    async def _holds(self, predicate: str) -> bool:
+    async def _holds(self, predicate: str, timeout: float) -> bool:
         try:
-            return bool(await self._relay.ask(self._number, predicate))
+            return bool(await self._relay.ask(self._number, predicate, timeout=timeout))
         except StatusError:
             return False
 

@@ -252,6 +252,14 @@ class LeaderTest(LedNode):
         self.assertEqual(await self.client.set("refused", "v"), STREAMED)
         self.assertEqual((await self.client.set("k", "v"), len(self.leader_streams)), (BY_LEADER, 1))
 
+    async def test_a_call_that_a_busy_leader_does_not_answer_goes_to_the_endpoints_in_time(self) -> None:
+        stuck = asyncio.create_task(self.client.set("stuck", "v", timeout=3))
+        while not stuck.done():
+            await self.client.set("k", "v")
+        self.assertEqual(await stuck, STREAMED)
+        self.assertLessEqual(next(each for each in self.calls if each.set.key == b"stuck").timeout_ms, 1000)
+        self.assertEqual(await self.client.set("k", "v"), BY_LEADER)
+
     async def test_a_silent_leader_gets_no_calls_for_a_while(self) -> None:
         self.enterContext(mock.patch("troupe._session_keeper._FIRST_PAUSE", 60))
         self.assertEqual([await self.client.set(key, "v") for key in ("stuck", "k")], [STREAMED, STREAMED])

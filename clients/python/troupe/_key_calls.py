@@ -76,10 +76,9 @@ class KeyCalls:
         self, leader: SessionKeeper, session: Session, kind: str, attempts: Attempts[R]
     ) -> R | Failure:
         with session.start(kind, attempts.request, attempts.deadline, attempts.id_expires) as call:
-            if await session.stalls(call, min(_LEADER_PATIENCE, attempts.budget / 3)):
-                leader.suspend()
+            if await self._stalls(leader, session, call, min(_LEADER_PATIENCE, attempts.budget / 3)):
                 return await self._hedge(call, attempts)
-            outcome = await call.finish()
+        outcome: R | Failure = call.outcome
         # An error that the node has answered may concern only one shard, so only a broken stream counts against it.
         if isinstance(outcome, Failure) and session.is_closed:
             leader.suspend()
@@ -87,6 +86,22 @@ class KeyCalls:
         if isinstance(result, Failure) and result.transient and time.monotonic() < attempts.last_start:
             return await self._try_endpoints(kind, attempts)
         return result
+
+    async def _stalls(self, leader: SessionKeeper, session: Session, call: StreamedCall, patience: float) -> bool:
+        """Waits for the call to end, or returns True once the endpoints should get it too. Suspends a silent leader."""
+        since = time.monotonic()
+        while not await call.wait(since + patience):
+            if session.last_response > since:
+                since = session.last_response
+            elif await session.is_transferring():
+                since = time.monotonic()
+            else:
+                leader.suspend()
+                return True
+            # A call that a busy leader has not answered is still left some time at the endpoints.
+            if call.deadline - time.monotonic() < 2 * patience:
+                return True
+        return False
 
     async def _hedge(self, call: StreamedCall, attempts: Attempts[R]) -> R | Failure:
         """The call stays open at the leader: it may be waiting for a locked key, and then keeps its place in line."""

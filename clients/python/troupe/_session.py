@@ -117,6 +117,7 @@ class Session:
 
     def __init__(self, channel: BoundChannel, metadata: Metadata) -> None:
         self._channel = channel
+        self.is_transferring = channel.is_transferring
         self._stream = channel.stream(_PATH, None, metadata)
         self._receiver: asyncio.Task[None] | None = None
         self._ids = itertools.count(1)
@@ -127,7 +128,7 @@ class Session:
         self._cancelled: list[int] = []
         self._ping_is_due = False
         self._has_work = asyncio.Event()
-        self._last_request = self._last_response = time.monotonic()
+        self._last_request = self.last_response = time.monotonic()
         self._expects_response = False
         # False once it is retired or closed. `start` must not be called then.
         self.takes_calls = True
@@ -200,18 +201,6 @@ class Session:
             del self._queued[call.id]
             call.end(Failure(DeadlineExceededError("the time ran out before the request was sent"), transient=True))
 
-    async def stalls(self, call: StreamedCall, patience: float) -> bool:
-        """Waits for the call to end or for its deadline, unless nothing at all arrives for `patience` seconds."""
-        since = time.monotonic()
-        while since + patience < call.deadline and not await call.wait(since + patience):
-            if self._last_response > since:
-                since = self._last_response
-            elif await self._channel.is_transferring():
-                since = time.monotonic()
-            else:
-                return True
-        return False
-
     async def _read(self) -> kv_pb2.SessionResponse:
         message = await self._channel.read(self._stream)
         if message is None:
@@ -228,7 +217,7 @@ class Session:
                 if call := self._in_flight.get(answer.id):
                     call.end(_outcome_of(answer, call.kind))
                     del self._in_flight[call.id]
-            self._last_response, self._expects_response = time.monotonic(), bool(self._in_flight)
+            self.last_response, self._expects_response = time.monotonic(), bool(self._in_flight)
             if self._queued:
                 self._has_work.set()
 
@@ -273,13 +262,13 @@ class Session:
         """
         silent = 0
         while not self._is_unused():
-            before = self._last_response
+            before = self.last_response
             await asyncio.sleep(_TICK)
-            silent = silent + 1 if self._expects_response and self._last_response == before else 0
+            silent = silent + 1 if self._expects_response and self.last_response == before else 0
             if silent == _TICKS_UNTIL_PING:
                 self._ping_is_due = True
                 self._has_work.set()
-            if silent >= _MAX_SILENT_TICKS and not await self._channel.is_congested() and self._last_response == before:
+            if silent >= _MAX_SILENT_TICKS and not await self._channel.is_congested() and self.last_response == before:
                 raise StatusError(Code.UNAVAILABLE, "the node does not answer on the stream")
 
     def _is_unused(self) -> bool:

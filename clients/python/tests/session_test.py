@@ -26,8 +26,12 @@ def error(code: troupe.Code, message: str = "scripted") -> dict:
     return {"error": status_details_pb2.StatusDetails(code=code, message=message).SerializeToString()}
 
 
+def found(version: int) -> kv_pb2.GetResponse:
+    return kv_pb2.GetResponse(version=version)
+
+
 class SessionNode(ScriptedNode):
-    """A set gets the answer in `scripts` for its key: HELD, a status that ends the stream, or the fields to send."""
+    """A call gets the answer in `scripts` for its key: HELD, a status that ends the stream, or the fields to send."""
 
     async def asyncSetUp(self) -> None:
         await super().asyncSetUp()
@@ -61,19 +65,22 @@ class SessionNode(ScriptedNode):
         if call.HasField("cancel"):
             return self.cancelled.append(call.cancel)
         # Like release 0.2, it does not know transactions.
-        if not call.HasField("set"):
+        if call.WhichOneof("request") not in ("get", "set"):
             return error(troupe.Code.INVALID_ARGUMENT, "the call has no request")
         self.calls.append(call)
+        if call.HasField("get"):
+            return self.scripts.get(call.get.key, {"get": found(STREAMED)})
         return self.scripts.get(call.set.key, {"set": {"version": STREAMED}})
 
-    async def hold(self, count: int = 1) -> list[asyncio.Task]:
-        """Starts writes that the node does not answer, and waits until it has them."""
+    async def hold(self, count: int = 1, *, reads: bool = False) -> list[asyncio.Task]:
+        """Starts calls that the node does not answer, and waits until it has them."""
         expected = len(self.calls) + count
-        writes = [asyncio.create_task(self.client.set("held", "v")) for _ in range(count)]
-        for write in writes:
-            self.addCleanup(write.cancel)
+        calls = (self.client.get("held") if reads else self.client.set("held", "v") for _ in range(count))
+        tasks = [asyncio.create_task(call) for call in calls]
+        for task in tasks:
+            self.addCleanup(task.cancel)
         await until(lambda: len(self.calls) == expected)
-        return writes
+        return tasks
 
 
 class UnaryTest(SessionNode):
@@ -180,8 +187,21 @@ class QueueTest(SessionNode):
         self.assertEqual(await patient, STREAMED)
         self.assertEqual([each.set.key for each in self.calls[1024:]], [b"patient"])
 
+    async def test_waiting_writes_leave_room_for_reads(self) -> None:
+        await self.hold(1024)
+        self.assertEqual((await self.client.get("k", timeout=2)).version, STREAMED)
+
+    async def test_waiting_reads_leave_room_for_writes_and_free_their_own_when_cancelled(self) -> None:
+        held = await self.hold(3000, reads=True)
+        self.assertEqual(await self.client.set("k", "v", timeout=2), STREAMED)
+        with self.assertRaisesRegex(troupe.DeadlineExceededError, "before the request was sent"):
+            await self.client.get("k", timeout=0.2)
+        for read in held:
+            read.cancel()
+        self.assertEqual(((await self.client.get("k")).version, len(self.cancelled)), (STREAMED, 3000))
+
     async def test_a_full_queue_refuses_calls(self) -> None:
-        self.enterContext(mock.patch.multiple(_session, _MAX_IN_FLIGHT=1, _MAX_QUEUED=1))
+        self.enterContext(mock.patch.multiple(_session, _MAX_WRITES=1, _MAX_QUEUED=1))
         await self.hold()
         self.addCleanup(asyncio.create_task(self.client.set("queued", "v")).cancel)
         await asyncio.sleep(0)

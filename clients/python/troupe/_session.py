@@ -18,8 +18,9 @@ from ._retry import Failure, classify
 from .errors import Code, DeadlineExceededError, OverloadedError, UnavailableError
 
 _PATH = "/troupe.kv.v1.KvService/Session"
-# A node admits so many writes on one stream. Further calls wait in the queue.
-_MAX_IN_FLIGHT = 1024
+# A node admits 4,096 calls on one stream, of which 1,024 may be writes. Further calls wait in their window's queue.
+_MAX_READS = 3000
+_MAX_WRITES = 1024
 _MAX_QUEUED = 65_536
 # A node refuses the calls of a message one by one only up to this number. Beyond it, their outcomes would be unknown.
 _MAX_CALLS_IN_MESSAGE = 1024
@@ -63,9 +64,16 @@ class StreamedCall:
     """One attempt in a session. Leaving its `with` block withdraws it, if it has no outcome yet."""
 
     def __init__(
-        self, session: "Session", id: int, kind: str, request: Any, deadline: float, send_before: float
+        self,
+        session: "Session",
+        window: "_Window",
+        id: int,
+        kind: str,
+        request: Any,
+        deadline: float,
+        send_before: float,
     ) -> None:
-        self.id, self.kind, self.request = id, kind, request
+        self.window, self.id, self.kind, self.request = window, id, kind, request
         # `deadline` is a time of the monotonic clock, and `send_before` one of the wall clock.
         self.deadline, self.send_before = deadline, send_before
         # The response or a Failure, once the attempt has ended.
@@ -112,6 +120,15 @@ class StreamedCall:
             self._waiter.set_result(None)
 
 
+@dataclasses.dataclass
+class _Window:
+    """Reads and writes have one each, so that writes which wait for a locked key do not hold up reads."""
+
+    # How many more calls may be in flight.
+    free: int
+    queued: dict[int, StreamedCall] = dataclasses.field(default_factory=dict)
+
+
 class Session:
     """Call `handshake` and then `run`, and `close` in any case."""
 
@@ -121,10 +138,10 @@ class Session:
         self._stream = channel.stream(_PATH, None, metadata)
         self._receiver: asyncio.Task[None] | None = None
         self._ids = itertools.count(1)
-        # By ID. A call without an outcome is in exactly one of these two.
-        self._queued: dict[int, StreamedCall] = {}
+        self._reads, self._writes = self._windows = _Window(_MAX_READS), _Window(_MAX_WRITES)
+        # By ID, the oldest first. A call without an outcome is either here or in its window's queue.
         self._in_flight: dict[int, StreamedCall] = {}
-        # The IDs of calls that were withdrawn in flight since the last write, so at most _MAX_IN_FLIGHT.
+        # The IDs of calls that were withdrawn in flight and are not yet cancelled. No call is sent before them.
         self._cancelled: list[int] = []
         self._ping_is_due = False
         self._has_work = asyncio.Event()
@@ -162,11 +179,12 @@ class Session:
     async def close(self, reason: str) -> None:
         """The status of a stream is never the answer to a call, so those in flight are left in doubt."""
         self.takes_calls, self.is_closed, is_busy = False, True, bool(self._in_flight)
-        for call in self._queued.values():
-            call.end(Failure(UnavailableError(reason), transient=True))
+        for window in self._windows:
+            for call in window.queued.values():
+                call.end(Failure(UnavailableError(reason), transient=True))
+            window.queued.clear()
         for call in self._in_flight.values():
             call.end(classify(StatusError(Code.UNAVAILABLE, reason)))
-        self._queued.clear()
         self._in_flight.clear()
         try:
             if self._receiver and not is_busy:
@@ -183,22 +201,24 @@ class Session:
 
     def start(self, kind: str, request: Any, deadline: float, send_before: float) -> StreamedCall:
         """`kind` names the request's field in SessionRequest.Call."""
-        call = StreamedCall(self, next(self._ids), kind, request, deadline, send_before)
-        if len(self._queued) >= _MAX_QUEUED:
+        window = self._reads if kind == "get" else self._writes
+        call = StreamedCall(self, window, next(self._ids), kind, request, deadline, send_before)
+        if len(window.queued) >= _MAX_QUEUED:
             call.end(Failure(OverloadedError("too many calls are waiting in this client"), transient=True))
         else:
-            self._queued[call.id] = call
+            window.queued[call.id] = call
             self._has_work.set()
         return call
 
     def withdraw(self, call: StreamedCall) -> None:
         """Ends a call that has no outcome yet, as if its time had run out."""
         if self._in_flight.pop(call.id, None):
+            call.window.free += 1
             self._cancelled.append(call.id)
             self._has_work.set()
             call.end(classify(StatusError(Code.DEADLINE_EXCEEDED, "Deadline Exceeded")))
         else:
-            del self._queued[call.id]
+            del call.window.queued[call.id]
             call.end(Failure(DeadlineExceededError("the time ran out before the request was sent"), transient=True))
 
     async def _read(self) -> kv_pb2.SessionResponse:
@@ -217,8 +237,9 @@ class Session:
                 if call := self._in_flight.get(answer.id):
                     call.end(_outcome_of(answer, call.kind))
                     del self._in_flight[call.id]
+                    call.window.free += 1
             self.last_response, self._expects_response = time.monotonic(), bool(self._in_flight)
-            if self._queued:
+            if self._can_send():
                 self._has_work.set()
 
     async def _send(self) -> None:
@@ -229,31 +250,41 @@ class Session:
                 self._expects_response = True
                 if not await self._stream.write(message.SerializeToString()):
                     return
-            if self._cancelled or (self._queued and len(self._in_flight) < _MAX_IN_FLIGHT):
+            if self._cancelled or self._can_send():
                 self._has_work.set()
+
+    def _can_send(self) -> bool:
+        return bool((self._reads.queued and self._reads.free) or (self._writes.queued and self._writes.free))
 
     def _next_message(self) -> kv_pb2.SessionRequest:
         """It has no calls if there is nothing to send."""
         if self._ping_is_due:
             self._ping_is_due = False
             return _PING
-        message, size = kv_pb2.SessionRequest(), 0
-        while self._cancelled:
+        message = kv_pb2.SessionRequest()
+        while self._cancelled and len(message.calls) < _MAX_CALLS_IN_MESSAGE:
             message.calls.add(cancel=self._cancelled.pop())
-        room = min(_MAX_IN_FLIGHT - len(self._in_flight), _MAX_CALLS_IN_MESSAGE - len(message.calls))
-        now, wall_time = time.monotonic(), time.time()
-        for call in list(itertools.islice(self._queued.values(), room)):
+        # Each window gets half of the message, so that a flood in one cannot starve the other.
+        room = (_MAX_CALLS_IN_MESSAGE - len(message.calls)) // 2
+        for window in self._windows:
+            if window.queued:
+                self._add_calls(message, window, min(room, window.free))
+        return message
+
+    def _add_calls(self, message: kv_pb2.SessionRequest, window: _Window, count: int) -> None:
+        now, wall_time, size = time.monotonic(), time.time(), 0
+        for call in list(itertools.islice(window.queued.values(), count)):
             if now >= call.deadline or wall_time > call.send_before:
                 self.withdraw(call)
                 continue
             timeout_ms = math.ceil(1000 * min(call.deadline - now, _MAX_TIMEOUT))
             message.calls.add(id=call.id, timeout_ms=timeout_ms, **{call.kind: call.request})
-            self._in_flight[call.id] = self._queued.pop(call.id)
+            self._in_flight[call.id] = window.queued.pop(call.id)
+            window.free -= 1
             self._last_request = now
             size += call.request.ByteSize()
             if size >= _MESSAGE_BYTES:
                 break
-        return message
 
     async def _supervise(self) -> None:
         """Ends an idle session, so that a client which its program has dropped leaves nothing behind.
@@ -272,6 +303,6 @@ class Session:
                 raise StatusError(Code.UNAVAILABLE, "the node does not answer on the stream")
 
     def _is_unused(self) -> bool:
-        if self._queued or self._in_flight:
+        if self._reads.queued or self._writes.queued or self._in_flight:
             return False
         return not self.takes_calls or time.monotonic() > self._last_request + _MAX_IDLE_TIME

@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+import math
 import socket
 import time
 import unittest
@@ -10,7 +11,7 @@ from unittest import mock
 import grpc
 import troupe
 from sdk_test import ScriptedNode, fail, until
-from troupe import _relay, _session
+from troupe import _relay, _session, _session_keeper
 from troupe._connection import Connection
 from troupe._proto import kv_pb2, status_details_pb2
 from troupe._routes import Routes
@@ -177,6 +178,10 @@ class ConnectTest(SessionNode):
 
 
 class QueueTest(SessionNode):
+    def setUp(self) -> None:
+        # These tests are about the limits of one stream, so it must not be replaced.
+        self.enterContext(mock.patch.object(_session, "_SLOW_CALL_TIME", math.inf))
+
     async def test_calls_beyond_the_limit_of_the_stream_wait_and_are_not_sent_late(self) -> None:
         held = await self.hold(1024)
         abandoned, patient = (asyncio.create_task(self.client.set(key, "v")) for key in ("abandoned", "patient"))
@@ -207,6 +212,24 @@ class QueueTest(SessionNode):
         await asyncio.sleep(0)
         with self.assertRaises(troupe.OverloadedError):
             await self.client.set("k", "v", timeout=1)
+
+
+class SlowCallTest(SessionNode):
+    def setUp(self) -> None:
+        self.enterContext(mock.patch.object(_session, "_SLOW_CALL_TIME", 0))
+
+    async def test_later_calls_get_a_new_stream_and_the_old_one_ends_with_its_last_call(self) -> None:
+        (slow,) = await self.hold(reads=True)
+        self.frozen.extend(self.streams)
+        self.assertEqual(((await self.client.get("k", timeout=2)).version, len(self.streams)), (STREAMED, 2))
+        await self._reply(self.streams[0], self.calls[0], {"get": found(STREAMED)})
+        self.assertEqual((await slow).version, STREAMED)
+        await until(lambda: self.ended == self.streams[:1])
+
+    async def test_the_number_of_streams_is_limited(self) -> None:
+        for _ in range(_session_keeper._MAX_SESSIONS + 2):
+            await self.hold()
+        self.assertEqual((await self.client.set("k", "v"), len(self.streams)), (STREAMED, 8))
 
 
 class LifetimeTest(SessionNode):

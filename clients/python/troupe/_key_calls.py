@@ -91,8 +91,8 @@ class KeyCalls:
         """Waits for the call to end, or returns True once the endpoints should get it too. Suspends a silent leader."""
         since = time.monotonic()
         while not await call.wait(since + patience):
-            if session.last_response > since:
-                since = session.last_response
+            if leader.last_response > since:
+                since = leader.last_response
             elif await session.is_transferring():
                 since = time.monotonic()
             else:

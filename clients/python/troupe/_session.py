@@ -26,6 +26,7 @@ _MAX_QUEUED = 65_536
 _MAX_CALLS_IN_MESSAGE = 1024
 _MESSAGE_BYTES = 256 << 10
 _MAX_TIMEOUT = 30.0
+_SLOW_CALL_TIME = 0.5
 _CLOSING_TIME = 0.25
 # A call without a request, which a node answers at once with INVALID_ARGUMENT and its routes. No other has the ID 0.
 _PING = kv_pb2.SessionRequest(calls=[kv_pb2.SessionRequest.Call()])
@@ -76,6 +77,8 @@ class StreamedCall:
         self.window, self.id, self.kind, self.request = window, id, kind, request
         # `deadline` is a time of the monotonic clock, and `send_before` one of the wall clock.
         self.deadline, self.send_before = deadline, send_before
+        # By the monotonic clock, once the call is in flight.
+        self.sent_at = math.inf
         # The response or a Failure, once the attempt has ended.
         self.outcome: Any = None
         self._session = session
@@ -145,7 +148,9 @@ class Session:
         self._cancelled: list[int] = []
         self._ping_is_due = False
         self._has_work = asyncio.Event()
-        self._last_request = self.last_response = time.monotonic()
+        self._last_request = time.monotonic()
+        # The handshake does not count, because a node that is cut off from its cluster answers that too.
+        self.last_response = -math.inf
         self._expects_response = False
         # False once it is retired or closed. `start` must not be called then.
         self.takes_calls = True
@@ -171,6 +176,10 @@ class Session:
         finally:
             sender.cancel()
             supervisor.cancel()
+
+    def has_slow_call(self) -> bool:
+        oldest = next(iter(self._in_flight.values()), None)
+        return oldest is not None and time.monotonic() - oldest.sent_at >= _SLOW_CALL_TIME
 
     def retire(self) -> None:
         """The session ends soon after its last call."""
@@ -281,7 +290,7 @@ class Session:
             message.calls.add(id=call.id, timeout_ms=timeout_ms, **{call.kind: call.request})
             self._in_flight[call.id] = window.queued.pop(call.id)
             window.free -= 1
-            self._last_request = now
+            self._last_request = call.sent_at = now
             size += call.request.ByteSize()
             if size >= _MESSAGE_BYTES:
                 break

@@ -1,9 +1,10 @@
-"""Opens the sessions with one node in the background, and replaces one that has ended or is out of date."""
+"""Opens the sessions with one node in the background, and replaces one that has ended, is slow or is out of date."""
 
 import asyncio
 import contextlib
 import functools
 import logging
+import math
 import time
 from collections.abc import Callable
 
@@ -19,6 +20,8 @@ log = logging.getLogger("troupe")
 _OPENING_TIME = 2.0
 _FIRST_PAUSE = 1.0
 _MAX_PAUSE = 10.0
+# With so many sessions at one node, the newest keeps taking calls even if it is slow.
+_MAX_SESSIONS = 8
 _NO_ANSWER = "the node does not answer on the stream"
 
 
@@ -44,7 +47,9 @@ class SessionKeeper:
         self._connection = connection
         self._connect = connect
         self._on_routes = functools.partial(on_routes, self)
+        # The session for new calls, and all open ones. The others only finish their calls.
         self._session: Session | None = None
+        self._sessions: set[Session] = set()
         # The version of the credentials, and the ID of the cluster, for which the session was opened.
         self._opened_for = (0, "")
         # Exists while a session is being opened. Its result is None, or the reason for the failure.
@@ -57,14 +62,22 @@ class SessionKeeper:
     def is_open(self) -> bool:
         return self._session is not None and self._session.takes_calls
 
+    @property
+    def last_response(self) -> float:
+        """The time of the node's latest response in any open session, by the monotonic clock."""
+        return max((session.last_response for session in self._sessions), default=-math.inf)
+
     def session(self) -> Session | None:
         """Never waits. If no session is ready, it starts to open one when that is due."""
         credentials = self._connection.credentials
         credentials.refresh()
         if self._opened_for != (credentials.version, self._connection.binding.id):
             self.retire()
-        if self.is_open:
-            return self._session
+        if (session := self._session) and session.takes_calls:
+            # A node may run only a few of a session's reads at a time, so new calls could have to wait for slow ones.
+            if not session.has_slow_call() or len(self._sessions) >= _MAX_SESSIONS:
+                return session
+            self.retire()
         if self._opening is None and time.monotonic() >= self._next_opening:
             opening = asyncio.get_running_loop().create_future()
             task = self._connection.spawn(self._keep(opening))
@@ -108,6 +121,7 @@ class SessionKeeper:
         try:
             routes = await self._handshake(session)
             self._session, self._opened_for = session, (version, cluster or binding.last_answer(self.address))
+            self._sessions.add(session)
             self._end_opening(opening, None)
             self._on_routes(routes)
             await session.run(self._on_routes)
@@ -115,6 +129,7 @@ class SessionKeeper:
             reason = status.message
             raise
         finally:
+            self._sessions.discard(session)
             await session.close(reason)
 
     async def _handshake(self, session: Session) -> kv_pb2.Routes:

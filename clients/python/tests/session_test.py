@@ -12,6 +12,7 @@ import grpc
 import troupe
 from sdk_test import ScriptedNode, fail, until
 from troupe import _relay, _session, _session_keeper
+from troupe._channel import Channel
 from troupe._connection import Connection
 from troupe._proto import kv_pb2, status_details_pb2
 from troupe._routes import Routes
@@ -284,8 +285,9 @@ class LedNode(SessionNode):
         self.leader_streams.append(context)
         async for request in requests:
             for call in request.calls:
-                scripted = self.leader_scripts.get(call.set.key, {"set": {"version": BY_LEADER}})
-                if answer := scripted if call.HasField("set") else self._answer(call):
+                key = call.get.key or call.set.key
+                scripted = self.leader_scripts.get(key, {"set": {"version": BY_LEADER}})
+                if answer := scripted if key else self._answer(call):
                     await self._reply(context, call, answer)
 
 
@@ -306,6 +308,22 @@ class LeaderTest(LedNode):
     async def test_a_silent_leader_gets_no_calls_for_a_while(self) -> None:
         self.enterContext(mock.patch("troupe._session_keeper._FIRST_PAUSE", 60))
         self.assertEqual([await self.client.set(key, "v") for key in ("stuck", "k")], [STREAMED, STREAMED])
+
+
+class LargeAnswerTest(LedNode):
+    """To the client, a large message seems to be arriving all the time."""
+
+    def setUp(self) -> None:
+        self.enterContext(mock.patch.object(Channel, "is_transferring", mock.AsyncMock(return_value=True)))
+
+    async def test_the_calls_behind_a_large_get_go_to_the_endpoints_but_that_get_does_not(self) -> None:
+        self.leader_scripts[b"large"] = HELD
+        large = asyncio.create_task(self.client.get("large"))
+        self.addCleanup(large.cancel)
+        async with asyncio.timeout(10):
+            entry, version = await asyncio.gather(self.client.get("stuck"), self.client.set("stuck", "v"))
+        self.assertEqual((entry.version, version, large.done()), (STREAMED, STREAMED, False))
+        self.assertNotIn(b"large", [each.get.key for each in self.calls])
 
 
 class RelayTest(LedNode):

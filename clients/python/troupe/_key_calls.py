@@ -91,16 +91,18 @@ class KeyCalls:
         """Waits for the call to end, or returns True once the endpoints should get it too. Suspends a silent leader."""
         since = time.monotonic()
         while not await call.wait(since + patience):
-            if leader.last_response > since:
-                since = leader.last_response
-            elif await session.is_transferring():
-                since = time.monotonic()
-            else:
+            has_responded = leader.last_response > since
+            if not has_responded and not await session.is_transferring():
                 leader.suspend()
+                return True
+            # A large or slow get may hold up the calls behind it. The oldest get stays, because it is probably the
+            # cause, and a large value should not be downloaded twice.
+            if session.last_response <= since and session.has_get_before(call):
                 return True
             # A call that a busy leader has not answered is still left some time at the endpoints.
             if call.deadline - time.monotonic() < 2 * patience:
                 return True
+            since = leader.last_response if has_responded else time.monotonic()
         return False
 
     async def _hedge(self, call: StreamedCall, attempts: Attempts[R]) -> R | Failure:

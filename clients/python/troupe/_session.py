@@ -181,6 +181,10 @@ class Session:
         oldest = next(iter(self._in_flight.values()), None)
         return oldest is not None and time.monotonic() - oldest.sent_at >= _SLOW_CALL_TIME
 
+    def has_get_before(self, call: StreamedCall) -> bool:
+        oldest_get = next((each for each in self._in_flight.values() if each.window is self._reads), call)
+        return oldest_get.id < call.id
+
     def retire(self) -> None:
         """The session ends soon after its last call."""
         self.takes_calls = False

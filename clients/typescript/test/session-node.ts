@@ -4,6 +4,7 @@ import { promisify } from "node:util";
 import { create, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 
+import { BatchGetResponseSchema } from "../src/gen/troupe/kv/v1/kv_pb.js";
 import { RoutesSchema, type SessionRequest_Call, SessionRequestSchema } from "../src/gen/troupe/kv/v1/kv_pb.js";
 import { type SessionResponse_AnswerSchema, SessionResponseSchema } from "../src/gen/troupe/kv/v1/kv_pb.js";
 import { connect, type ConnectOptions, text } from "../src/index.js";
@@ -12,6 +13,7 @@ import { encode } from "../src/wire.js";
 type Stream = grpc.ServerDuplexStream<Buffer, Uint8Array>;
 export type Response = MessageInitShape<typeof SessionResponse_AnswerSchema>["response"];
 
+const ATOMIC_READ = encode(BatchGetResponseSchema, { atomic: true });
 export const MEMBER = { nodeId: "member", processId: "original" };
 
 /** The routes of a cluster with one shard. `leader` counts from 1. */
@@ -56,10 +58,10 @@ export class SessionNode {
     };
     register("KvService/Session", (stream) => node.serveSession(stream));
     register("WatchService/Watch", (stream) => stream.write(new Uint8Array()));
-    for (const name of ["Get", "Set", "Txn"]) {
+    for (const name of ["Get", "Set", "Txn", "BatchGet"]) {
       register(`KvService/${name}`, (stream) => {
         node.unary.push(name);
-        stream.resume().write(new Uint8Array());
+        stream.resume().write(name === "BatchGet" ? ATOMIC_READ : new Uint8Array());
         stream.end();
       });
     }

@@ -65,6 +65,12 @@ test("sampled and large calls are unary", async (t) => {
   assert.deepEqual([node.unary, node.keys], [["Get", "Set"], ["not sampled"]]);
 });
 
+test("a read of several keys is unary", async (t) => {
+  const { node, kv } = await start(t);
+  await kv.getMany(["a", "b"]);
+  assert.deepEqual([node.unary, node.batches], [["BatchGet"], []]);
+});
+
 test("writes beyond the window wait, can be given up with a known outcome, and let reads pass", async (t) => {
   const { node, kv } = await start(t);
   const writes = Array.from({ length: 1000 }, () => kv.set("held", "v", LONG));

@@ -7,7 +7,7 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import type { KeyCall, KeyRouter } from "../caller.js";
 import type { Failover, Outcome } from "../failover.js";
 import { KvService } from "../gen/troupe/kv/v1/kv_pb.js";
-import type { BatchGetRequest, BatchWriteRequest, GetRequest, TxnRequest } from "../gen/troupe/kv/v1/kv_pb.js";
+import type { BatchWriteRequest, GetRequest, TxnRequest } from "../gen/troupe/kv/v1/kv_pb.js";
 import { encode } from "../wire.js";
 import type { RouteTable } from "./route-table.js";
 import { RoutedCall } from "./routed-call.js";
@@ -47,8 +47,6 @@ function isSampled(traceparent: string | undefined): boolean {
 
 function firstKeyOf({ method, request }: KeyCall<unknown>): Uint8Array | undefined {
   switch (method) {
-    case KvService.method.batchGet:
-      return (request as BatchGetRequest).keys[0];
     case KvService.method.batchWrite:
       return (request as BatchWriteRequest).writes[0]?.key;
     case KvService.method.txn: {

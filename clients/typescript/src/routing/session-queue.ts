@@ -41,7 +41,7 @@ export class SessionQueue {
   call(method: DescMethod, request: Uint8Array, { timeoutMs, signal }: UnaryOptions): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       if (signal.aborted) throw new NotSentError("CANCELLED", "the call was cancelled");
-      const isRead = method === KvService.method.get || method === KvService.method.batchGet;
+      const isRead = method === KvService.method.get;
       const window = isRead ? this.reads : this.writes;
       const settle = (result: Uint8Array | RpcError) => {
         stopTimer();

@@ -2,7 +2,7 @@
 import { type DescField, type DescMessage, type DescMethod, fromBinary } from "@bufbuild/protobuf";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
-import { type Routes, RoutesSchema } from "../gen/troupe/kv/v1/kv_pb.js";
+import { KvService, type Routes, RoutesSchema } from "../gen/troupe/kv/v1/kv_pb.js";
 import { SessionRequest_CallSchema, SessionRequestSchema } from "../gen/troupe/kv/v1/kv_pb.js";
 import { SessionResponse_AnswerSchema, SessionResponseSchema } from "../gen/troupe/kv/v1/kv_pb.js";
 import { decodeStatus } from "../grpc-status.js";
@@ -32,7 +32,8 @@ const RESPONSE_FIELDS = new Set(
 );
 
 export function fitsSession(method: DescMethod): boolean {
-  return CALL_FIELDS.has(method.input);
+  // A node reserves 512 KiB of a session's 4 MiB for each BatchGet and starts reads in order, so gets would wait.
+  return method !== KvService.method.batchGet && CALL_FIELDS.has(method.input);
 }
 
 export function encodeCalls(calls: readonly WireCall[]): Uint8Array {

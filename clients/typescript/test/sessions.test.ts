@@ -56,6 +56,14 @@ test("concurrent calls share a message, and each gets its own answer", async (t)
   assert.deepEqual(node.batches, [1, 50]);
 });
 
+test("a message has no more calls than a draining node refuses one by one", async (t) => {
+  const { node, kv } = await start(t);
+  await kv.get("first");
+  const before = node.batches.length;
+  await Promise.all(Array.from({ length: 2500 }, () => kv.get("k", LONG)));
+  assert.deepEqual(node.batches.slice(before), [1024, 1024, 452]);
+});
+
 test("sampled and large calls are unary", async (t) => {
   const { node, kv } = await start(t);
   const trace = (flags: string) => ({ traceparent: `00-${"1".repeat(32)}-${"a".repeat(16)}-${flags}` });

@@ -39,6 +39,8 @@ const WHO_ARE_YOU = encode(SessionRequestSchema, { calls: [{}] });
 const IDENTITY_TIMEOUT_MS = 1000;
 const MAX_NODE_TIMEOUT_MS = 30_000;
 const MAX_BATCH_BYTES = 256 << 10;
+// A draining or joining node refuses up to this many calls of a message one by one. More would have unknown outcomes.
+const MAX_BATCH_CALLS = 1024;
 const SLOW_CALL_MS = 500;
 const TICK_MS = 250;
 const MAX_BLOCKED_TICKS = 2;
@@ -85,7 +87,7 @@ export class Session {
     let batch: WireCall[] = [];
     let batchBytes = 0;
     for (const call of calls) {
-      if (batchBytes >= MAX_BATCH_BYTES) {
+      if (batchBytes >= MAX_BATCH_BYTES || batch.length === MAX_BATCH_CALLS) {
         this.stream.send(encodeCalls(batch));
         [batch, batchBytes] = [[], 0];
       }

@@ -103,6 +103,15 @@ test("a leader's refusal is not repeated at the endpoints", async (t) => {
   assert.ok(!endpoint.keys.includes("denied"));
 });
 
+test("a leader that answers UNAVAILABLE for one call still gets the next", async (t) => {
+  const { endpoint, leader, kv } = await startRouted(t);
+  leader.response = failure(status.UNAVAILABLE, "the shard has no leader");
+  assert.equal(await kv.set("refused", "v"), BY_ENDPOINT);
+  leader.response = undefined;
+  assert.equal(await kv.set("next", "v"), BY_LEADER);
+  assert.ok(!endpoint.keys.includes("next"));
+});
+
 test("a stalled write that both its leader and the endpoint refuse has a known outcome", async (t) => {
   const { endpoint, leader, kv } = await startRouted(t);
   const write = kv.set("held", "v");

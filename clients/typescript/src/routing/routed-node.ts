@@ -5,6 +5,7 @@ import type { Routes, Routes_Identity } from "../gen/troupe/kv/v1/kv_pb.js";
 import type { GrpcTransport } from "../grpc-transport.js";
 import { RpcError, type UnaryOptions } from "../transport.js";
 import { SessionQueue } from "./session-queue.js";
+import { AnswerError } from "./session-wire.js";
 
 const FIRST_PROBE_PAUSE_MS = 1000;
 const MAX_PROBE_PAUSE_MS = 10_000;
@@ -16,7 +17,7 @@ const CONNECT_TIMEOUT_MS = 1000;
  * from here, or to another cluster. So a probe in the background must succeed first, and again after each failure.
  */
 export class RoutedNode {
-  /** The last probe has succeeded, and no call has failed since. */
+  /** The last probe has succeeded, and no call has gone unanswered since. */
   reachable = false;
   private readonly queue: SessionQueue;
   private readonly lifetime = new AbortController();
@@ -63,7 +64,8 @@ export class RoutedNode {
     try {
       return await this.queue.call(method, request, options);
     } catch (error) {
-      if (hasCode(error, "UNAVAILABLE", "UNKNOWN", "DEADLINE_EXCEEDED")) this.avoid();
+      // An error that the node has sent may concern only one of its shards.
+      if (!(error instanceof AnswerError) && hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED")) this.avoid();
       // A unary call cannot check who answers, so an advertised address never gets one.
       if (this.expected || !isUnsupported(error)) throw error;
       if (hasCode(error, "UNIMPLEMENTED")) this.withoutSessions = transport.connectedAt;

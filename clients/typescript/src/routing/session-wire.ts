@@ -20,6 +20,9 @@ export interface WireAnswer {
   result: Uint8Array | RpcError;
 }
 
+/** The node's answer to one call, as opposed to a failure of the stream or a timeout in the client. */
+export class AnswerError extends RpcError {}
+
 const REQUEST = SessionRequestSchema.field;
 const CALL = SessionRequest_CallSchema.field;
 const RESPONSE = SessionResponseSchema.field;
@@ -69,10 +72,15 @@ function readAnswer(reader: BinaryReader): WireAnswer {
   while (reader.pos < end) {
     const [field, wireType] = reader.tag();
     if (field === ANSWER.id.number) id = Number(reader.uint64());
-    else if (field === ANSWER.error.number) result = decodeStatus(reader.bytes());
+    else if (field === ANSWER.error.number) result = decodeError(reader.bytes());
     // Without the copy, a value that the user keeps would keep the whole message in memory.
     else if (RESPONSE_FIELDS.has(field)) result = reader.bytes().slice();
     else reader.skip(wireType);
   }
-  return { id, result: result ?? new RpcError("UNKNOWN", "the node's answer is empty") };
+  return { id, result: result ?? new AnswerError("UNKNOWN", "the node's answer is empty") };
+}
+
+function decodeError(status: Uint8Array): AnswerError {
+  const { code, message, details } = decodeStatus(status);
+  return new AnswerError(code, message, details);
 }

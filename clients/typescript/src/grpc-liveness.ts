@@ -8,7 +8,32 @@ const TICK_MS = 250;
 const TICKS_UNTIL_PING = 4;
 const MAX_SILENT_TICKS = 16;
 // Heartbeats, and the replies to pings, which a proxy may send for a frozen node, have far fewer in a tick.
-const MIN_TRANSFER_BYTES = 512;
+export const MIN_TRANSFER_BYTES = 512;
+// An allowance for the headers and frames around a message.
+const MESSAGE_OVERHEAD_BYTES = 256;
+
+export interface ByteCounts {
+  received: number;
+  /** What the complete messages of all calls account for. */
+  delivered: number;
+}
+
+/** What has arrived on one connection. */
+export class Transfer {
+  /** When part of a large message last arrived. */
+  at = -Infinity;
+  private delivered = 0;
+
+  constructor(private readonly socket?: Socket) {}
+
+  countMessage(length: number): void {
+    this.delivered += length + MESSAGE_OVERHEAD_BYTES;
+  }
+
+  byteCounts(): ByteCounts {
+    return { received: this.socket?.bytesRead ?? 0, delivered: this.delivered };
+  }
+}
 
 /** Node keeps a socket's session in a private property, whose key depends on the release. */
 function sessionOf(socket: Socket): Http2Session | undefined {
@@ -25,8 +50,8 @@ export class Liveness {
   /** When a byte last arrived. */
   heardAt = -Infinity;
   connectedAt = -Infinity;
-  /** When part of a large message last arrived on the newest connection. Each connection has its own object. */
-  transfer = { at: -Infinity };
+  /** That of the newest connection. */
+  transfer = new Transfer();
   private readonly sockets = new Set<Socket>();
 
   constructor(
@@ -63,7 +88,7 @@ export class Liveness {
   private watch(socket: Socket, secured: { socket?: Socket }): void {
     this.connectedAt = performance.now();
     this.sockets.add(socket);
-    const transfer = (this.transfer = { at: -Infinity });
+    const transfer = (this.transfer = new Transfer(socket));
     let [bytesRead, silentTicks] = [0, 0];
     const timer = setInterval(() => {
       if (socket.destroyed) {

@@ -6,6 +6,7 @@ import type { Credentials } from "./credentials.js";
 import { codeOf } from "./errors.js";
 import { Channel } from "./grpc-channel.js";
 import { acceptsConnections } from "./grpc-dial.js";
+import type { ByteCounts } from "./grpc-liveness.js";
 import { decodeStatus } from "./grpc-status.js";
 import { NotSentError, RpcError, StaleCredentialsError } from "./transport.js";
 import type { RpcOptions, Transport, TransportStream, UnaryOptions } from "./transport.js";
@@ -13,7 +14,8 @@ import { pathOf } from "./wire.js";
 
 /** A stream that stays open between the calls that it carries. */
 export interface SharedStream extends TransportStream {
-  progressAt(): number;
+  /** The totals of its whole connection, because grpc-js does not show the bytes of one stream. */
+  byteCounts(): ByteCounts;
   /** An idle stream does not keep the process alive, and its node may be silent. */
   setIdle(idle: boolean): void;
   /** Whether a new stream would have other credentials, another connection or another cluster. */
@@ -113,7 +115,12 @@ export class GrpcTransport implements Transport {
 
   sharedStream(method: DescMethod, signal: AbortSignal, traceparent?: string): SharedStream {
     const { channel, metadata, errorOf, outdated } = this.prepare(traceparent);
-    const call = channel.client.makeBidiStreamRequest(pathOf(method), toBuffer, fromBuffer, metadata);
+    const { transfer } = channel.liveness;
+    const deserialize = (message: Buffer) => {
+      transfer.countMessage(message.length);
+      return fromBuffer(message);
+    };
+    const call = channel.client.makeBidiStreamRequest(pathOf(method), toBuffer, deserialize, metadata);
     // receive() reports errors, but nobody may be reading when one occurs.
     call.on("error", () => undefined);
     // A stream that was opened before the client knew its cluster has not been checked by the node.
@@ -122,10 +129,10 @@ export class GrpcTransport implements Transport {
     channel.track(call, signal);
     const { connectedAt } = this;
     const responses = call[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>;
-    const { transfer } = channel.liveness;
     return {
       outdated,
       progressAt: () => transfer.at,
+      byteCounts: () => transfer.byteCounts(),
       setIdle: (idle) => channel.setIdle(call, idle),
       superseded: () =>
         outdated() || !this.connected || this.connectedAt !== connectedAt || this.cluster.id !== cluster,
@@ -165,6 +172,7 @@ export class GrpcTransport implements Transport {
       const { channel, metadata, errorOf } = this.prepare(traceparent);
       const options = { deadline: Date.now() + Math.ceil(timeoutMs) };
       const settle: grpc.requestCallback<Uint8Array> = (error, response) => {
+        channel.liveness.transfer.countMessage(response?.length ?? 0);
         if (error) reject(errorOf(error));
         else resolve(response ?? new Uint8Array());
       };

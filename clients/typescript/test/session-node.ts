@@ -38,6 +38,7 @@ export class SessionNode {
   address = "";
   routes = create(RoutesSchema, { sender: MEMBER });
   readonly streams: Stream[] = [];
+  readonly watches: Stream[] = [];
   /** The number of calls in each message. */
   readonly batches: number[] = [];
   readonly keys: string[] = [];
@@ -57,7 +58,10 @@ export class SessionNode {
       server.register(`/troupe.kv.v1.${name}`, handle, serialize, (bytes: Buffer) => bytes, "bidi");
     };
     register("KvService/Session", (stream) => node.serveSession(stream));
-    register("WatchService/Watch", (stream) => stream.write(new Uint8Array()));
+    register("WatchService/Watch", (stream) => {
+      node.watches.push(stream);
+      stream.write(new Uint8Array());
+    });
     for (const name of ["Get", "Set", "Txn", "BatchGet"]) {
       register(`KvService/${name}`, (stream) => {
         node.unary.push(name);

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 
+import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { status } from "@grpc/grpc-js";
 
 import { text } from "../src/index.js";
@@ -142,6 +143,31 @@ test("new calls leave a session that has a slow call, which stays open there", a
   );
   await until(() => node.streams[0]?.cancelled === true);
 });
+
+for (const traffic of ["newer sessions", "a watch"]) {
+  test(`slow calls stay on their session while answers arrive on ${traffic}`, async (t) => {
+    const { node, kv } = await start(t);
+    const watch = await kv.watch("k");
+    watch[Symbol.asyncIterator]()
+      .next()
+      .catch(() => undefined);
+    const paddedHeartbeat = new BinaryWriter().tag(999, WireType.LengthDelimited).string("x".repeat(10_000)).finish();
+    const slow: Promise<unknown>[] = [];
+    // Each round lasts until its calls count as slow, so those of the first see 2 s of traffic.
+    for (let round = 1; round <= 4; round++) {
+      slow.push(kv.get("held", LONG), kv.set("held", "v", LONG));
+      await until(async () => {
+        if (traffic === "a watch") node.watches[0]?.write(paddedHeartbeat);
+        await kv.get(traffic === "a watch" ? "k" : "k".repeat(4000));
+        return node.streams.length > round;
+      });
+    }
+    assert.deepEqual([node.unary, node.held.length], [[], slow.length]);
+    assert.ok(node.held.every(({ stream }) => !stream.cancelled));
+    node.release();
+    await Promise.all(slow);
+  });
+}
 
 test("a connection that breaks with many streams causes no warning", async (t) => {
   const warn = t.mock.method(process, "emitWarning");

@@ -2,6 +2,7 @@ import type { DescMethod } from "@bufbuild/protobuf";
 
 import { messageOf } from "../errors.js";
 import { KvService, type Routes, type Routes_Identity, SessionRequestSchema } from "../gen/troupe/kv/v1/kv_pb.js";
+import { type ByteCounts, MIN_TRANSFER_BYTES } from "../grpc-liveness.js";
 import type { GrpcTransport, SharedStream } from "../grpc-transport.js";
 import { classify } from "../retry-rules.js";
 import { after, type Moment, msSince } from "../time.js";
@@ -58,7 +59,7 @@ export class Session {
   private responded = false;
   private retired = false;
   private blockedTicks = 0;
-  private progressAt = -Infinity;
+  private bytesAtLastTick: ByteCounts;
 
   constructor(
     private readonly transport: GrpcTransport,
@@ -66,6 +67,7 @@ export class Session {
     private readonly isExpected?: IdentityCheck,
   ) {
     this.stream = transport.sharedStream(KvService.method.session, this.controller.signal);
+    this.bytesAtLastTick = this.stream.byteCounts();
     this.confirmed = isExpected === undefined;
     if (!this.confirmed) {
       this.stream.send(WHO_ARE_YOU);
@@ -153,10 +155,15 @@ export class Session {
 
   /** On a slow link, one large value delays all answers behind it. Nothing tells which read has asked for it. */
   private checkBlockage(): void {
-    const progressAt = this.stream.progressAt();
-    const receiving = progressAt > this.progressAt;
-    this.progressAt = progressAt;
-    if (!receiving || this.calls.size < 2 || ![...this.calls.values()].some(({ call }) => call.isRead)) return;
+    const bytes = this.stream.byteCounts();
+    const received = bytes.received - this.bytesAtLastTick.received;
+    const delivered = bytes.delivered - this.bytesAtLastTick.delivered;
+    this.bytesAtLastTick = bytes;
+    // Other streams share the connection, and a tick may end in the middle of any message. So a large value shows only
+    // in that complete messages explain less than half of the bytes.
+    const isPartial = received >= 2 * delivered + MIN_TRANSFER_BYTES;
+    if (!isPartial && delivered > 0) this.blockedTicks = 0;
+    if (!isPartial || this.calls.size < 2 || ![...this.calls.values()].some(({ call }) => call.isRead)) return;
     if (++this.blockedTicks > MAX_BLOCKED_TICKS) {
       this.end(new BlockedError("UNAVAILABLE", `a large value from ${this.transport.endpoint} has delayed the answer`));
     }

@@ -10,7 +10,7 @@ import { type SessionResponse_AnswerSchema, SessionResponseSchema } from "../src
 import { connect, type ConnectOptions, text } from "../src/index.js";
 import { encode } from "../src/wire.js";
 
-type Stream = grpc.ServerDuplexStream<Buffer, Uint8Array>;
+export type Stream = grpc.ServerDuplexStream<Buffer, Uint8Array>;
 export type Response = MessageInitShape<typeof SessionResponse_AnswerSchema>["response"];
 
 const ATOMIC_READ = encode(BatchGetResponseSchema, { atomic: true });
@@ -47,6 +47,12 @@ export class SessionNode {
   readonly held: { stream: Stream; answer: (response?: Response) => void }[] = [];
   /** Replaces the usual answers. */
   response?: Response;
+  /** Replaces the usual answer to a handshake. */
+  handshakeResponse?: Response;
+  /** Ends each new stream and unary call at once. */
+  denial?: Partial<grpc.StatusObject>;
+  /** No message of a session gets through, as behind a proxy that waits for the end of a request. */
+  buffersStreams = false;
 
   private constructor(private readonly version: bigint) {}
 
@@ -55,7 +61,8 @@ export class SessionNode {
     const server = new grpc.Server();
     const register = (name: string, handle: (stream: Stream) => void) => {
       const serialize = (bytes: Uint8Array) => Buffer.from(bytes);
-      server.register(`/troupe.kv.v1.${name}`, handle, serialize, (bytes: Buffer) => bytes, "bidi");
+      const admit = (stream: Stream) => (node.denial ? void stream.emit("error", node.denial) : handle(stream));
+      server.register(`/troupe.kv.v1.${name}`, admit, serialize, (bytes: Buffer) => bytes, "bidi");
     };
     register("KvService/Session", (stream) => node.serveSession(stream));
     register("WatchService/Watch", (stream) => {
@@ -82,6 +89,7 @@ export class SessionNode {
   private serveSession(stream: Stream): void {
     this.streams.push(stream);
     stream.on("data", (message: Buffer) => {
+      if (this.buffersStreams) return;
       const { calls } = fromBinary(SessionRequestSchema, message);
       this.batches.push(calls.length);
       for (const call of calls) this.take(stream, call);
@@ -98,6 +106,7 @@ export class SessionNode {
     const key = request.case === "get" || request.case === "set" ? text(request.value.key) : "";
     if (key) this.keys.push(key);
     if (key.startsWith("held")) this.held.push({ stream, answer });
-    else answer();
+    else if (request.case) answer();
+    else answer(this.handshakeResponse ?? failure(grpc.status.INVALID_ARGUMENT, "the call has no request"));
   }
 }

@@ -8,9 +8,10 @@ import { status } from "@grpc/grpc-js";
 
 import { text } from "../src/index.js";
 import { until } from "./fake-socket.js";
-import { failure, open, SessionNode } from "./session-node.js";
+import { failure, open, SessionNode, type Stream } from "./session-node.js";
 
 const LONG = { timeoutMs: 60_000 };
+const REVOKED = { code: status.PERMISSION_DENIED, details: "revoked" };
 const known = (code: string) => ({ name: "TroupeError", code });
 const unknown = (code: string) => ({ name: "UnknownOutcomeError", code });
 
@@ -54,7 +55,8 @@ test("concurrent calls share a message, and each gets its own answer", async (t)
     entries.map((entry) => entry && text(entry.value)),
     keys,
   );
-  assert.deepEqual(node.batches, [1, 50]);
+  // The handshake comes first.
+  assert.deepEqual(node.batches, [1, 1, 50]);
 });
 
 test("a message has no more calls than a draining node refuses one by one", async (t) => {
@@ -110,16 +112,54 @@ test("a write that is given up after it was sent has an unknown outcome, and oth
   await until(() => node.streams.every(({ cancelled }) => cancelled));
 });
 
-test("a stream's status refuses its calls only if it comes before any response", async (t) => {
+test("a write at a node that turns the stream away has a known outcome", async (t) => {
   const { node, kv } = await start(t);
-  const denyNextCall = async () => {
-    await until(() => node.held.length > 0);
-    node.held.pop()?.stream.emit("error", { code: status.PERMISSION_DENIED, details: "revoked" });
-  };
-  await Promise.all([assert.rejects(kv.set("held", "v"), known("PERMISSION_DENIED")), denyNextCall()]);
-  await kv.get("k");
-  const write = assert.rejects(kv.set("held", "v"), unknown("PERMISSION_DENIED"));
-  await Promise.all([write, denyNextCall().then(denyNextCall)]);
+  node.denial = REVOKED;
+  await assert.rejects(kv.set("k", "v"), { ...known("PERMISSION_DENIED"), message: "revoked" });
+});
+
+const ENDINGS: Record<string, (stream: Stream) => void> = {
+  "a denial": (stream) => stream.emit("error", REVOKED),
+  // A node does this when it revokes a token. grpc-js may drop the message.
+  "an empty message and a denial": (stream) => {
+    stream.write(new Uint8Array());
+    stream.emit("error", REVOKED);
+  },
+  // grpc-js makes this status itself, for example when it is short of memory.
+  "a bare RESOURCE_EXHAUSTED": (stream) => stream.emit("error", { code: status.RESOURCE_EXHAUSTED }),
+};
+for (const [ending, end] of Object.entries(ENDINGS)) {
+  for (const isFirst of [true, false]) {
+    test(`${ending} leaves the outcome of a session's ${isFirst ? "first" : "later"} write unknown`, async (t) => {
+      const { node, kv } = await start(t);
+      if (!isFirst) await kv.get("k");
+      const write = kv.set("held", "v");
+      await until(() => node.held.length > 0);
+      node.denial = REVOKED;
+      node.streams.forEach(end);
+      await assert.rejects(write, unknown("PERMISSION_DENIED"));
+    });
+  }
+}
+
+test("calls are unary behind a proxy that buffers streams, until a handshake is answered", async (t) => {
+  const { node, kv } = await start(t);
+  node.buffersStreams = true;
+  // The first deadline ends before the handshake times out.
+  await Promise.all([kv.set("hurried", "v", { timeoutMs: 1000 }), kv.set("patient", "v", LONG)]);
+  await kv.get("later");
+  assert.deepEqual(node.unary, ["Set", "Set", "Get"]);
+  node.buffersStreams = false;
+  await until(async () => (await kv.get("streamed"), node.keys.length > 0));
+  assert.deepEqual(node.keys, ["streamed"]);
+});
+
+test("a node that refuses the handshake gets no call on the stream", async (t) => {
+  const [draining, other] = [await SessionNode.start(t, 1n), await SessionNode.start(t, 2n)];
+  draining.handshakeResponse = failure(status.UNAVAILABLE, "this node is stopping");
+  const { kv } = open(t, { endpoints: [draining.address, other.address], inOrder: true });
+  assert.equal(await kv.set("k", "v"), 2n);
+  assert.deepEqual([draining.keys, draining.unary], [[], []]);
 });
 
 test("a transaction is unary at a node whose sessions lack transactions", async (t) => {

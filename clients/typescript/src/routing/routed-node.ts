@@ -3,8 +3,9 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import { hasCode } from "../errors.js";
 import type { Routes, Routes_Identity } from "../gen/troupe/kv/v1/kv_pb.js";
 import type { GrpcTransport } from "../grpc-transport.js";
-import { RpcError, type UnaryOptions } from "../transport.js";
-import { SessionQueue } from "./session-queue.js";
+import { msSince, now } from "../time.js";
+import { NotSentError, type UnaryOptions } from "../transport.js";
+import { NoSessionError, SessionQueue } from "./session-queue.js";
 import { AnswerError } from "./session-wire.js";
 
 const FIRST_PROBE_PAUSE_MS = 1000;
@@ -24,8 +25,6 @@ export class RoutedNode {
   /** Infinity while a probe is running. */
   private nextProbeAt = -Infinity;
   private probePauseMs = FIRST_PROBE_PAUSE_MS;
-  /** The `connectedAt` of a connection whose node has no Session RPC. */
-  private withoutSessions?: number;
 
   constructor(
     readonly transport: GrpcTransport,
@@ -46,7 +45,7 @@ export class RoutedNode {
   checkReachable(): boolean {
     if (this.reachable && this.transport.connected) return true;
     this.reachable = false;
-    if (performance.now() >= this.nextProbeAt) void this.probe();
+    this.probeIfDue();
     return false;
   }
 
@@ -56,20 +55,27 @@ export class RoutedNode {
     this.reachable = false;
   }
 
-  /** Makes one attempt on a session, or as a unary call at an endpoint that is too old for that. */
+  /** Makes one attempt on a session, or as a unary call at an endpoint where sessions do not work. */
   async call(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array> {
     const { transport } = this;
-    if (this.withoutSessions === transport.connectedAt) return transport.unary(method, request, options);
-    const startedAt = performance.now();
+    // A unary call cannot check who answers, so an advertised address never gets one.
+    const allowsUnary = this.expected === undefined;
+    if (allowsUnary && this.queue.handshakeFailed) {
+      // The next handshake may fail too, so no call waits for it.
+      this.probeIfDue();
+      return transport.unary(method, request, options);
+    }
+    const startedAt = now();
     try {
       return await this.queue.call(method, request, options);
     } catch (error) {
       // An error that the node has sent may concern only one of its shards.
       if (!(error instanceof AnswerError) && hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED")) this.avoid();
-      // A unary call cannot check who answers, so an advertised address never gets one.
-      if (this.expected || !isUnsupported(error)) throw error;
-      if (hasCode(error, "UNIMPLEMENTED")) this.withoutSessions = transport.connectedAt;
-      const timeoutMs = Math.max(1, options.timeoutMs - (performance.now() - startedAt));
+      // Without a connection, a unary write would turn a refusal into an unknown outcome.
+      if (!allowsUnary || !needsUnary(error) || !transport.connected) throw error;
+      // After a long pause of the process, nodes have forgotten the request ID, and would apply a retry again.
+      const timeoutMs = options.timeoutMs - msSince(startedAt);
+      if (timeoutMs <= 0) throw new NotSentError("DEADLINE_EXCEEDED", "the call did not finish in time");
       return transport.unary(method, request, { ...options, timeoutMs });
     }
   }
@@ -83,6 +89,10 @@ export class RoutedNode {
   private isExpected(sender: Routes_Identity | undefined): boolean {
     const { nodeId = "", processId = "" } = this.expected ?? {};
     return nodeId !== "" && nodeId === sender?.nodeId && (processId === "" || processId === sender.processId);
+  }
+
+  private probeIfDue(): void {
+    if (performance.now() >= this.nextProbeAt) void this.probe();
   }
 
   private async probe(): Promise<void> {
@@ -99,7 +109,8 @@ export class RoutedNode {
   }
 }
 
-/** Release 0.1 has no sessions, and those of release 0.2 take a transaction for an empty call. */
-function isUnsupported(error: unknown): boolean {
-  return hasCode(error, "UNIMPLEMENTED") || (error instanceof RpcError && error.message === "the call has no request");
+function needsUnary(error: unknown): boolean {
+  if (error instanceof NoSessionError) return true;
+  // The sessions of release 0.2 take a transaction for an empty call.
+  return error instanceof AnswerError && error.message === "the call has no request";
 }

@@ -5,11 +5,14 @@ import { KvService, type Routes } from "../gen/troupe/kv/v1/kv_pb.js";
 import type { GrpcTransport } from "../grpc-transport.js";
 import { after, msSince, now, onAbort } from "../time.js";
 import { NotSentError, RpcError, type UnaryOptions } from "../transport.js";
-import { type IdentityCheck, Session, type SessionCall } from "./session.js";
+import { HANDSHAKE_TIMEOUT_MS, type IdentityCheck, Session, type SessionCall } from "./session.js";
 
 // A node refuses more than 4,096 calls in a session, or more than 1,024 writes.
 const MAX_READS = 3000;
 const MAX_WRITES = 1000;
+
+/** The call was not sent because no session could be opened. A unary call may still work. */
+export class NoSessionError extends NotSentError {}
 
 /** Reads and writes have a window each, so that waiting writes do not hold up reads. */
 interface Window {
@@ -27,6 +30,8 @@ export class SessionQueue {
   private readonly sessions = new Set<Session>();
   /** The session for new calls. The others only finish theirs. */
   private current?: Session;
+  /** The `connectedAt` of the connection on which the last handshake has failed. Undefined if it has succeeded. */
+  private failedConnection?: number;
   private lastId = 0;
   private flushing = false;
 
@@ -37,6 +42,11 @@ export class SessionQueue {
     private readonly isExpected?: IdentityCheck,
   ) {}
 
+  /** Whether the last handshake on the present connection has failed. `greet` tries another. */
+  get handshakeFailed(): boolean {
+    return this.failedConnection === this.transport.connectedAt;
+  }
+
   /** Behaves like a unary call. */
   call(method: DescMethod, request: Uint8Array, { timeoutMs, signal }: UnaryOptions): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
@@ -45,6 +55,7 @@ export class SessionQueue {
       const window = isRead ? this.reads : this.writes;
       const settle = (result: Uint8Array | RpcError) => {
         stopTimer();
+        stopHandshakeWait?.();
         detach();
         if (call.session) window.free++;
         else window.waiting.delete(call);
@@ -54,6 +65,7 @@ export class SessionQueue {
       };
       const call: SessionCall = { id: ++this.lastId, method, request, isRead, startedAt: now(), timeoutMs, settle };
       const stopTimer = after(timeoutMs, () => this.expire(call));
+      const stopHandshakeWait = this.limitHandshakeWait(call);
       const detach = onAbort(signal, () => withdraw(call, "CANCELLED", "the call was cancelled"));
       window.waiting.add(call);
       this.flushSoon();
@@ -62,12 +74,21 @@ export class SessionQueue {
 
   /** Tells whether the node answers on a new session, and is the expected one. */
   greet(): Promise<boolean> {
-    return new Promise((resolve) => this.open(this.isExpected ?? (() => true), resolve));
+    return new Promise((resolve) => this.open(resolve));
   }
 
   close(reason: string): void {
-    this.refuseWaiting(new RpcError("UNAVAILABLE", reason));
+    this.refuseWaiting(new NotSentError("UNAVAILABLE", reason));
     for (const session of this.sessions) session.close(reason);
+  }
+
+  /** Leaves a call with a short deadline half of its time for another way. Returns a function that prevents it. */
+  private limitHandshakeWait(call: SessionCall): (() => void) | undefined {
+    if (this.current?.confirmed || call.timeoutMs >= 2 * HANDSHAKE_TIMEOUT_MS) return undefined;
+    return after(call.timeoutMs / 2, () => {
+      if (call.session || this.current?.confirmed) return;
+      call.settle(new NoSessionError("UNAVAILABLE", `${this.transport.endpoint} has not answered on a stream yet`));
+    });
   }
 
   private expire(call: SessionCall): void {
@@ -91,16 +112,14 @@ export class SessionQueue {
     if (!session?.usable) {
       // Calls on a stream that fails to connect would have an unknown outcome.
       if (!this.transport.connected) {
-        this.refuseWaiting(new RpcError("UNAVAILABLE", `the connection to ${this.transport.endpoint} has ended`));
+        this.refuseWaiting(new NotSentError("UNAVAILABLE", `the connection to ${this.transport.endpoint} has ended`));
         return;
       }
-      session = this.open(this.isExpected);
+      session = this.open();
     }
     if (!session.confirmed) return;
     const calls = [...this.admit(this.reads), ...this.admit(this.writes)];
     if (calls.length > 0) session.send(calls);
-    // All waiting calls have expired. A new session that never gets a response would keep the process alive.
-    else session.retire();
   }
 
   private admit(window: Window): SessionCall[] {
@@ -119,14 +138,16 @@ export class SessionQueue {
     return admitted;
   }
 
-  private open(isExpected: IdentityCheck | undefined, onGreeted?: (confirmed: boolean) => void): Session {
+  private open(onGreeted?: (confirmed: boolean) => void): Session {
+    const { connectedAt } = this.transport;
     const previous = this.current;
     const events = {
       onRoutes: this.onRoutes,
       onResponse: () => {
         this.respondedAt = performance.now();
+        if (this.current === session) this.failedConnection = undefined;
         onGreeted?.(true);
-        // Calls may have waited for the identity check.
+        // Calls may have waited for the handshake.
         this.flushSoon();
       },
       onEnd: (error: RpcError) => {
@@ -134,18 +155,21 @@ export class SessionQueue {
         this.sessions.delete(session);
         if (this.current !== session) return;
         this.current = undefined;
+        if (session.confirmed) return;
+        this.failedConnection = connectedAt;
+        // UNAVAILABLE means that the node is stopping or gone, so a unary write could only get an unknown outcome.
+        const Refusal = error.code === "UNAVAILABLE" ? NotSentError : NoSessionError;
         // Opening one session after another would keep the waiting calls at a node that does not serve them.
-        if (!session.confirmed) this.refuseWaiting(error);
+        this.refuseWaiting(new Refusal("UNAVAILABLE", error.message));
       },
     };
-    const session = (this.current = new Session(this.transport, events, isExpected));
+    const session = (this.current = new Session(this.transport, events, this.isExpected));
     this.sessions.add(session);
     previous?.retire();
     return session;
   }
 
-  private refuseWaiting({ message }: RpcError): void {
-    const error = new NotSentError("UNAVAILABLE", message);
+  private refuseWaiting(error: NotSentError): void {
     for (const call of [...this.reads.waiting, ...this.writes.waiting]) call.settle(error);
   }
 }

@@ -1,14 +1,13 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 
-import { messageOf } from "../errors.js";
+import { hasCode, messageOf } from "../errors.js";
 import { KvService, type Routes, type Routes_Identity, SessionRequestSchema } from "../gen/troupe/kv/v1/kv_pb.js";
 import { type ByteCounts, MIN_TRANSFER_BYTES } from "../grpc-liveness.js";
 import type { GrpcTransport, SharedStream } from "../grpc-transport.js";
-import { classify } from "../retry-rules.js";
 import { after, type Moment, msSince } from "../time.js";
 import { RpcError } from "../transport.js";
 import { encode } from "../wire.js";
-import { decodeResponse, encodeCalls, type WireCall } from "./session-wire.js";
+import { decodeResponse, encodeCalls, type WireAnswer, type WireCall } from "./session-wire.js";
 
 /** One attempt of a key call. */
 export interface SessionCall {
@@ -35,9 +34,9 @@ export type IdentityCheck = (sender: Routes_Identity | undefined) => boolean;
 /** The call's answer would have waited behind a large one. Its retry needs a stream of its own. */
 export class BlockedError extends RpcError {}
 
-// A call without a request makes the node send its routes, which say who it is.
-const WHO_ARE_YOU = encode(SessionRequestSchema, { calls: [{}] });
-const IDENTITY_TIMEOUT_MS = 1000;
+// A node answers a call without a request at once, with INVALID_ARGUMENT and with its routes, which say who it is.
+const HANDSHAKE = encode(SessionRequestSchema, { calls: [{}] });
+export const HANDSHAKE_TIMEOUT_MS = 1000;
 const MAX_NODE_TIMEOUT_MS = 30_000;
 const MAX_BATCH_BYTES = 256 << 10;
 // A draining or joining node refuses up to this many calls of a message one by one. More would have unknown outcomes.
@@ -48,15 +47,16 @@ const MAX_BLOCKED_TICKS = 2;
 
 /** One KvService.Session stream, and the calls that wait for their answers on it. */
 export class Session {
-  /** Calls may be sent. With an identity check, that is only after the node has passed it. */
-  confirmed: boolean;
+  /** The node has answered the handshake and passed the identity check, if there is one. No call is sent before. */
+  confirmed = false;
   private readonly stream: SharedStream;
   private readonly controller = new AbortController();
   /** By their IDs, the oldest first. */
   private readonly calls = new Map<number, { call: SessionCall; sentAt: number }>();
   private readonly ticker = setInterval(() => this.checkBlockage(), TICK_MS).unref();
-  private readonly stopIdentityTimer?: () => void;
-  private responded = false;
+  private readonly stopHandshakeTimer = after(HANDSHAKE_TIMEOUT_MS, () =>
+    this.end(new RpcError("DEADLINE_EXCEEDED", `${this.transport.endpoint} does not answer on a stream`)),
+  );
   private retired = false;
   private blockedTicks = 0;
   private bytesAtLastTick: ByteCounts;
@@ -68,11 +68,7 @@ export class Session {
   ) {
     this.stream = transport.sharedStream(KvService.method.session, this.controller.signal);
     this.bytesAtLastTick = this.stream.byteCounts();
-    this.confirmed = isExpected === undefined;
-    if (!this.confirmed) {
-      this.stream.send(WHO_ARE_YOU);
-      this.stopIdentityTimer = after(IDENTITY_TIMEOUT_MS, () => this.close("the node did not say who it is"));
-    }
+    this.stream.send(HANDSHAKE);
     void this.receiveAll();
   }
 
@@ -127,20 +123,15 @@ export class Session {
       }
       this.close("the node has closed it");
     } catch (error) {
-      // A stream's status is never the answer to a call. It speaks for all calls only if it has turned them away.
-      if (error instanceof RpcError && !this.responded && classify(error).outcome === "refused") this.end(error);
+      // A stream's status is never the answer to a call. Whatever it says, the node may have done those that were sent.
+      if (error instanceof RpcError && !this.confirmed) this.end(error);
       else this.close(messageOf(error));
     }
   }
 
   private take(message: Uint8Array): void {
     const { answers, routes } = decodeResponse(message);
-    if (!this.confirmed) {
-      if (!this.isExpected?.(routes?.sender)) throw new Error("another node answers at that address");
-      this.confirmed = true;
-      this.stopIdentityTimer?.();
-    }
-    this.responded = true;
+    if (!this.confirmed) this.confirm(answers[0], routes);
     this.blockedTicks = 0;
     // A superseded stream may lead to another cluster.
     if (routes && !this.stream.superseded()) this.events.onRoutes(routes);
@@ -151,6 +142,16 @@ export class Session {
     if (this.calls.size === 0) this.stream.setIdle(true);
     this.events.onResponse();
     if (this.retired) this.retire();
+  }
+
+  private confirm(answer: WireAnswer | undefined, routes: Routes | undefined): void {
+    if (!hasCode(answer?.result, "INVALID_ARGUMENT")) {
+      // A draining node refuses the handshake like any call, and one that denies the caller may send an empty message.
+      throw answer?.result instanceof RpcError ? answer.result : new RpcError("UNKNOWN", "the handshake has failed");
+    }
+    if (this.isExpected && !this.isExpected(routes?.sender)) throw new Error("another node answers at that address");
+    this.confirmed = true;
+    this.stopHandshakeTimer();
   }
 
   /** On a slow link, one large value delays all answers behind it. Nothing tells which read has asked for it. */
@@ -173,7 +174,7 @@ export class Session {
     if (this.controller.signal.aborted) return;
     this.controller.abort(null);
     clearInterval(this.ticker);
-    this.stopIdentityTimer?.();
+    this.stopHandshakeTimer();
     for (const { call } of this.calls.values()) call.settle(error);
     this.calls.clear();
     this.events.onEnd(error);

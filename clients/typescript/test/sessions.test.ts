@@ -209,6 +209,21 @@ for (const traffic of ["newer sessions", "a watch"]) {
   });
 }
 
+test("an idle session closes after 10 s, unlike one with a call, and the next call opens another", async (t) => {
+  const [busy, idle] = [await start(t), await start(t)];
+  const slow = busy.kv.get("held", LONG);
+  await until(() => busy.node.held.length > 0);
+  const startedAt = performance.now();
+  await idle.kv.get("k");
+  await until(() => idle.node.streams[0]?.cancelled === true);
+  assert.ok(performance.now() - startedAt >= 10_000);
+  await idle.kv.get("k");
+  assert.deepEqual([idle.node.streams.length, idle.node.unary], [2, []]);
+  assert.equal(busy.node.streams[0]?.cancelled, false);
+  busy.node.release();
+  await slow;
+});
+
 test("a connection that breaks with many streams causes no warning", async (t) => {
   const warn = t.mock.method(process, "emitWarning");
   const node = await SessionNode.start(t);

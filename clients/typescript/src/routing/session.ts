@@ -42,6 +42,7 @@ const MAX_BATCH_BYTES = 256 << 10;
 // A draining or joining node refuses up to this many calls of a message one by one. More would have unknown outcomes.
 const MAX_BATCH_CALLS = 1024;
 const SLOW_CALL_MS = 500;
+const MAX_IDLE_MS = 10_000;
 const TICK_MS = 250;
 const MAX_BLOCKED_TICKS = 2;
 
@@ -53,11 +54,12 @@ export class Session {
   private readonly controller = new AbortController();
   /** By their IDs, the oldest first. */
   private readonly calls = new Map<number, { call: SessionCall; sentAt: number }>();
-  private readonly ticker = setInterval(() => this.checkBlockage(), TICK_MS).unref();
+  private readonly ticker = setInterval(() => this.tick(), TICK_MS).unref();
   private readonly stopHandshakeTimer = after(HANDSHAKE_TIMEOUT_MS, () =>
     this.end(new RpcError("DEADLINE_EXCEEDED", `${this.transport.endpoint} does not answer on a stream`)),
   );
   private retired = false;
+  private lastSentAt = performance.now();
   private blockedTicks = 0;
   private bytesAtLastTick: ByteCounts;
 
@@ -81,7 +83,7 @@ export class Session {
   }
 
   send(calls: readonly SessionCall[]): void {
-    const sentAt = performance.now();
+    const sentAt = (this.lastSentAt = performance.now());
     let batch: WireCall[] = [];
     let batchBytes = 0;
     for (const call of calls) {
@@ -152,6 +154,12 @@ export class Session {
     if (this.isExpected && !this.isExpected(routes?.sender)) throw new Error("another node answers at that address");
     this.confirmed = true;
     this.stopHandshakeTimer();
+  }
+
+  private tick(): void {
+    // A program may drop its client without closing it, which must not leave a stream and this timer behind.
+    if (this.calls.size === 0 && performance.now() - this.lastSentAt >= MAX_IDLE_MS) this.close("it was idle");
+    else this.checkBlockage();
   }
 
   /** On a slow link, one large value delays all answers behind it. Nothing tells which read has asked for it. */

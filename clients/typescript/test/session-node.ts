@@ -53,6 +53,7 @@ export class SessionNode {
   denial?: Partial<grpc.StatusObject>;
   /** No message of a session gets through, as behind a proxy that waits for the end of a request. */
   buffersStreams = false;
+  onSession?: () => void;
 
   private constructor(private readonly version: bigint) {}
 
@@ -88,6 +89,7 @@ export class SessionNode {
 
   private serveSession(stream: Stream): void {
     this.streams.push(stream);
+    this.onSession?.();
     stream.on("data", (message: Buffer) => {
       if (this.buffersStreams) return;
       const { calls } = fromBinary(SessionRequestSchema, message);

@@ -154,6 +154,13 @@ test("calls are unary behind a proxy that buffers streams, until a handshake is 
   assert.deepEqual(node.keys, ["streamed"]);
 });
 
+test("a blocked event loop does not fail a handshake", async (t) => {
+  const { node, kv } = await start(t);
+  node.onSession = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500);
+  await kv.get("k", LONG);
+  assert.deepEqual([node.keys, node.unary], [["k"], []]);
+});
+
 test("a node that refuses the handshake gets no call on the stream", async (t) => {
   const [draining, other] = [await SessionNode.start(t, 1n), await SessionNode.start(t, 2n)];
   draining.handshakeResponse = failure(status.UNAVAILABLE, "this node is stopping");

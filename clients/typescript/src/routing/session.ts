@@ -4,7 +4,7 @@ import { hasCode, messageOf } from "../errors.js";
 import { KvService, type Routes, type Routes_Identity, SessionRequestSchema } from "../gen/troupe/kv/v1/kv_pb.js";
 import { type ByteCounts, MIN_TRANSFER_BYTES } from "../grpc-liveness.js";
 import type { GrpcTransport, SharedStream } from "../grpc-transport.js";
-import { after, type Moment, msSince } from "../time.js";
+import { type Moment, msSince } from "../time.js";
 import { RpcError } from "../transport.js";
 import { encode } from "../wire.js";
 import { decodeResponse, encodeCalls, type WireAnswer, type WireCall } from "./session-wire.js";
@@ -55,9 +55,7 @@ export class Session {
   /** By their IDs, the oldest first. */
   private readonly calls = new Map<number, { call: SessionCall; sentAt: number }>();
   private readonly ticker = setInterval(() => this.tick(), TICK_MS).unref();
-  private readonly stopHandshakeTimer = after(HANDSHAKE_TIMEOUT_MS, () =>
-    this.end(new RpcError("DEADLINE_EXCEEDED", `${this.transport.endpoint} does not answer on a stream`)),
-  );
+  private handshakeTicks = 0;
   private retired = false;
   private lastSentAt = performance.now();
   private blockedTicks = 0;
@@ -153,13 +151,19 @@ export class Session {
     }
     if (this.isExpected && !this.isExpected(routes?.sender)) throw new Error("another node answers at that address");
     this.confirmed = true;
-    this.stopHandshakeTimer();
   }
 
   private tick(): void {
-    // A program may drop its client without closing it, which must not leave a stream and this timer behind.
-    if (this.calls.size === 0 && performance.now() - this.lastSentAt >= MAX_IDLE_MS) this.close("it was idle");
-    else this.checkBlockage();
+    if (!this.confirmed) {
+      // The wait is counted in ticks, so that a blocked event loop does not blame the node.
+      if (++this.handshakeTicks * TICK_MS < HANDSHAKE_TIMEOUT_MS) return;
+      this.end(new RpcError("DEADLINE_EXCEEDED", `${this.transport.endpoint} does not answer on a stream`));
+    } else if (this.calls.size === 0 && performance.now() - this.lastSentAt >= MAX_IDLE_MS) {
+      // A program may drop its client without closing it, which must not leave a stream and this timer behind.
+      this.close("it was idle");
+    } else {
+      this.checkBlockage();
+    }
   }
 
   /** On a slow link, one large value delays all answers behind it. Nothing tells which read has asked for it. */
@@ -182,7 +186,6 @@ export class Session {
     if (this.controller.signal.aborted) return;
     this.controller.abort(null);
     clearInterval(this.ticker);
-    this.stopHandshakeTimer();
     for (const { call } of this.calls.values()) call.settle(error);
     this.calls.clear();
     this.events.onEnd(error);

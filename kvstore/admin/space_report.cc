@@ -66,6 +66,10 @@ std::optional<Problem> LargestReplicaWarning(const PlacementSnapshot& snapshot, 
 std::string ShortageText(const ClusterMap& map, const SpaceShortage& shortage) {
   const std::string& node = map.Find(shortage.node)->name;
   if (shortage.missing_bytes == 0) return absl::StrCat(node, " has too little free space");
+  // A shard that is empty or tiny needs no space of its own, but still waits for a disk that is below its reserve.
+  if (shortage.needed_bytes == 0) {
+    return absl::StrCat(node, " lacks ", SizeText(shortage.missing_bytes), " of its reserve");
+  }
   return absl::StrCat(node, " needs ", SizeText(shortage.needed_bytes), " above its reserve, and lacks ",
                       SizeText(shortage.missing_bytes));
 }

@@ -401,6 +401,14 @@ TEST_F(FiniteDisksTest, ASplitIsOrderedOnlyOnceEveryReplicaHasTheSpace) {
   EXPECT_EQ(node().map().shards(), 4);
 }
 
+TEST_F(FiniteDisksTest, TheSplitOfAnEmptyShardNamesWhatTheReserveLacks) {
+  ASSERT_TRUE(Form({900, 900, 900}));
+  cluster.disk_capacities["n3"] = kReserve - 4 * kKiB;
+  RunFor(absl::Seconds(5));
+  ASSERT_TRUE(SetShards(4).ok());
+  ExpectStatus("the split of shard 0 waits for disk space on n3 (n3 lacks");
+}
+
 TEST_F(FiniteDisksTest, ARestoreKeepsItsSpaceFromASplit) {
   ASSERT_TRUE(Form({900, 900, 300}));
   ASSERT_TRUE(Fill(0, 80));

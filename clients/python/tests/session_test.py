@@ -17,11 +17,14 @@ from troupe._connection import Connection
 from troupe._proto import kv_pb2, status_details_pb2
 from troupe._routes import Routes
 from troupe._session_keeper import SessionKeeper
+from troupe._watchdog import Watchdog
 
 SAMPLED = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 # The version with which the scripted node answers a set.
 STREAMED, UNARY, BY_LEADER = 1, 2, 3
 HELD = None
+# An encoded response of grpc.health.v1.
+NOT_SERVING = b"\x08\x02"
 
 
 def error(code: troupe.Code, message: str = "scripted") -> dict:
@@ -253,6 +256,29 @@ class LifetimeTest(SessionNode):
         self._answer = mock.Mock(wraps=self._answer)
         await until(lambda: self._answer.call_count > _session._MAX_SILENT_TICKS)
         self.assertEqual((len(self.streams), len(self.calls)), (1, 1))
+
+    async def test_a_write_waits_for_the_refusal_of_a_node_that_is_cut_off(self) -> None:
+        async def check(request: bytes, _) -> bytes:
+            checks.append(request)
+            return NOT_SERVING
+
+        def abandon(_: kv_pb2.SessionRequest.Call) -> grpc.StatusCode:
+            abandoned.append(True)
+            return grpc.StatusCode.UNKNOWN
+
+        checks, abandoned = [], []
+        self.enterContext(mock.patch.object(_session, "_CHECK_TIME", 30))
+        # The watchdog makes the same checks, which must not be counted.
+        self.enterContext(mock.patch.object(Watchdog, "_should_leave", return_value=False))
+        await self.client.set("k", "v")
+        self.methods["Check"] = grpc.unary_unary_rpc_method_handler(check)
+        (write,) = await self.hold()
+        self._answer = abandon
+        await until(lambda: abandoned or len(checks) > _session._MAX_SILENT_TICKS)
+        self.assertEqual(abandoned, [])
+        await self._reply(self.streams[0], self.calls[1], error(troupe.Code.PERMISSION_DENIED, "nothing was done"))
+        with self.assertRaisesRegex(troupe.AccessError, "^nothing was done$"):
+            await write
 
 
 def led_by(leader: int, term: int, *nodes: str, node_id: str = "member") -> kv_pb2.Routes:

@@ -130,6 +130,11 @@ def time_left(deadline: float) -> float:
     return left
 
 
+async def reaches_majority(channel: BoundChannel, timeout: float) -> bool:
+    """Asks the node. Raises StatusError if it does not answer, or is too old to tell."""
+    return await channel.call("/grpc.health.v1.Health/Check", _CHECK_MAJORITY, timeout, ()) == _SERVING
+
+
 def _parse_endpoints(endpoints: str | Sequence[str]) -> list[str]:
     lists = [endpoints] if isinstance(endpoints, str) else endpoints
     parsed = [each.strip().removeprefix("http://").removesuffix("/") for text in lists for each in text.split(",")]
@@ -324,8 +329,7 @@ class Connection:
 
     async def _serves(self, node: int) -> bool:
         async with self.borrow(node) as channel:
-            response = await channel.call("/grpc.health.v1.Health/Check", _CHECK_MAJORITY, _ATTEMPT_TIMEOUT, ())
-        return response == _SERVING
+            return await reaches_majority(channel, _ATTEMPT_TIMEOUT)
 
     async def while_serving(self, node: int, patience: float, work: Awaitable[None]) -> None:
         """Gives `work` up if the node is cut off, or after `patience` if the node is too old to tell."""

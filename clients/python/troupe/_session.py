@@ -4,6 +4,7 @@ Requests that arrive during a write share the next message. A session makes sing
 """
 
 import asyncio
+import contextlib
 import dataclasses
 import itertools
 import math
@@ -13,6 +14,7 @@ from typing import Any, Self
 
 from ._binding import BoundChannel
 from ._channel import Metadata, StatusError
+from ._connection import reaches_majority
 from ._proto import kv_pb2, status_details_pb2
 from ._retry import Failure, classify
 from .errors import Code, DeadlineExceededError, OverloadedError, UnavailableError
@@ -35,6 +37,8 @@ _TICK = 1.0
 _TICKS_UNTIL_PING = 2
 _MAX_SILENT_TICKS = 5
 _MAX_IDLE_TIME = 10.0
+# The limit of the health check that precedes a ping.
+_CHECK_TIME = 1.0
 # A timer that is later than _MAX_LAG shows that the event loop was blocked. It then gets some time to read answers.
 _MAX_LAG = 0.1
 _CATCH_UP_TIME = 0.25
@@ -307,13 +311,28 @@ class Session:
         silent = 0
         while not self._is_unused():
             before = self.last_response
-            await asyncio.sleep(_TICK)
-            silent = silent + 1 if self._expects_response and self.last_response == before else 0
             if silent == _TICKS_UNTIL_PING:
-                self._ping_is_due = True
-                self._has_work.set()
+                # The check runs during the tick, so that it does not delay leaving a frozen node.
+                pinged, _ = await asyncio.gather(self._ping_unless_cut_off(), asyncio.sleep(_TICK))
+                silent = silent if pinged else 0
+            else:
+                await asyncio.sleep(_TICK)
+            silent = silent + 1 if self._expects_response and self.last_response == before else 0
             if silent >= _MAX_SILENT_TICKS and not await self._channel.is_congested() and self.last_response == before:
                 raise StatusError(Code.UNAVAILABLE, "the node does not answer on the stream")
+
+    async def _ping_unless_cut_off(self) -> bool:
+        """Returns False if the node says that it is cut off, which also shows that it is not frozen.
+
+        At the next message, such a node would abandon the calls in flight with an unknown outcome. Left alone, it
+        answers each of them before its deadline, and can then say that nothing was done.
+        """
+        with contextlib.suppress(StatusError):
+            if not await reaches_majority(self._channel, _CHECK_TIME):
+                return False
+        self._ping_is_due = True
+        self._has_work.set()
+        return True
 
     def _is_unused(self) -> bool:
         if self._reads.queued or self._writes.queued or self._in_flight:

@@ -12,7 +12,7 @@ import grpc
 import troupe
 from sdk_test import ScriptedNode, fail, until
 from troupe import _relay, _session, _session_keeper
-from troupe._channel import Channel
+from troupe._channel import Channel, StatusError
 from troupe._connection import Connection
 from troupe._proto import kv_pb2, status_details_pb2
 from troupe._routes import Routes
@@ -142,6 +142,19 @@ class OutcomeTest(SessionNode):
         with self.assertRaises(troupe.UnknownOutcomeError):
             await self.client.set("k", "v", timeout=2)
         self.assertEqual(len({each.set.request_id.SerializeToString() for each in self.calls}), 1)
+
+    async def test_the_error_of_a_broken_stream_names_the_node(self) -> None:
+        self.scripts[b"k"] = grpc.StatusCode.UNAVAILABLE
+        with self.assertRaisesRegex(troupe.UnavailableError, f"{self.endpoint}.*scripted"):
+            await self.client.get("k", timeout=2)
+
+    async def test_the_error_of_a_stream_that_does_not_open_names_the_node(self) -> None:
+        failure = StatusError(troupe.Code.UNAVAILABLE, "scripted")
+        self.enterContext(mock.patch.object(_session.Session, "handshake", side_effect=failure))
+        # Otherwise the later attempts would be unary calls, with their own errors.
+        self.enterContext(mock.patch.object(_session_keeper, "_FIRST_PAUSE", 0))
+        with self.assertRaisesRegex(troupe.UnavailableError, f"{self.endpoint}.*scripted"):
+            await self.client.get("k", timeout=2)
 
     async def test_a_deadline_ends_only_its_own_call(self) -> None:
         (other,) = await self.hold()

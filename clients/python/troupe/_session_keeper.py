@@ -126,8 +126,8 @@ class SessionKeeper:
             self._on_routes(routes)
             await session.run(self._on_routes)
         except StatusError as status:
-            reason = status.message
-            raise
+            reason = f"the stream to {self.address} failed: {status.message}"
+            raise StatusError(status.code, reason) from None
         finally:
             self._sessions.discard(session)
             await session.close(reason)

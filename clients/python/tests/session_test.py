@@ -1,6 +1,7 @@
 """The rules for streamed and routed key requests that clients/conformance cannot observe, against a scripted node."""
 
 import asyncio
+import gc
 import itertools
 import math
 import socket
@@ -11,7 +12,7 @@ from unittest import mock
 import grpc
 import troupe
 from sdk_test import ScriptedNode, fail, until
-from troupe import _relay, _session, _session_keeper
+from troupe import _relay, _session, _session_keeper, _sockets
 from troupe._channel import Channel, StatusError
 from troupe._connection import Connection
 from troupe._proto import kv_pb2, status_details_pb2
@@ -192,6 +193,23 @@ class ConnectTest(SessionNode):
         await asyncio.sleep(0)
         await client.close()
         self.assertEqual({type(each) for each in await writes}, {troupe.ClosedError})
+
+    @unittest.skipUnless(_sockets.SUPPORTED, "the sockets of a channel cannot be found")
+    async def test_closing_disconnects_without_garbage_collection(self) -> None:
+        # As at a real node, the call that connects succeeds. Old releases of gRPC keep a failed one in a cycle.
+        self.serve("Check", kv_pb2.GetLimitsRequest, mock.AsyncMock(return_value=kv_pb2.GetLimitsResponse()))
+        gc.disable()
+        self.addCleanup(gc.enable)
+        for calls_in_flight in (0, 1):
+            mark = next(_sockets.marks)
+            self.client = troupe.AsyncClient(self.endpoint)
+            with mock.patch.object(_sockets, "marks", itertools.repeat(mark)):
+                await self.client.set("k", "v")
+            writes = await self.hold(calls_in_flight)
+            self.assertTrue(_sockets.find(mark))
+            await self.client.close()
+            await asyncio.gather(*writes, return_exceptions=True)
+            await until(lambda mark=mark: not _sockets.find(mark))
 
 
 class QueueTest(SessionNode):

@@ -130,6 +130,7 @@ class Call:
     """A streaming call."""
 
     def __init__(self, call: Any, liveness: Liveness) -> None:
+        # None once it is cancelled.
         self._call = call
         self._liveness = liveness
         self._has_read = False
@@ -137,16 +138,20 @@ class Call:
 
     async def read(self) -> Reply | None:
         """Returns None at the end."""
+        if (call := self._call) is None:
+            raise StatusError(Code.CANCELLED, "the channel was closed")
         with _statuses():
-            response = await self._liveness.wait_for(self._call.read())
+            response = await self._liveness.wait_for(call.read())
             if response is grpc.aio.EOF:
                 return None
-            headers = () if self._has_read else await self._call.initial_metadata()
+            headers = () if self._has_read else await call.initial_metadata()
         self._has_read = True
         return Reply(response, _cluster_in(headers))
 
     async def write(self, request: bytes | None) -> bool:
         """None ends the requests. Returns False if the call has ended; `read` then reports why."""
+        if self._call is None:
+            return False
         try:
             await (self._call.done_writing() if request is None else self._call.write(request))
         except (grpc.RpcError, grpc.aio.BaseError, asyncio.InvalidStateError):
@@ -154,7 +159,10 @@ class Call:
         return True
 
     def cancel(self) -> None:
-        self._call.cancel()
+        # gRPC keeps the connection open for as long as a call's object exists, even after the channel is closed.
+        call, self._call = self._call, None
+        if call is not None:
+            call.cancel()
 
 
 class Channel:

@@ -215,6 +215,8 @@ class Session:
             self._stream.cancel()
             if self._receiver:
                 self._receiver.cancel()
+                # The traceback of the task's exception refers to gRPC's call, which would keep the connection open.
+                self._receiver = None
 
     def start(self, kind: str, request: Any, deadline: float, send_before: float) -> StreamedCall:
         """`kind` names the request's field in SessionRequest.Call."""

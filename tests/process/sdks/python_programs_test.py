@@ -159,7 +159,7 @@ class PythonProgramsTest(node.NodeTest):
                 session = own._key_calls._endpoints[0].session()
                 check.assertEqual(await block_once(lambda: session._in_flight, own.increment("n", timeout=2)), 2)
                 with check.assertRaises(troupe.DeadlineExceededError):
-                    await block_once(lambda: session._queued, own.increment("n", timeout=2))
+                    await block_once(lambda: session._writes.queued, own.increment("n", timeout=2))
                 check.assertEqual(await own.increment("n"), 3)
             asyncio.run(main())
         """)

@@ -34,7 +34,8 @@ class LocalListingsTest : public CrossShardFixture {
   // Only the term tables can then tell the follower what it has missed.
   void DropRaftMessagesToFollower() {
     const std::string cluster_id = cluster_.node("n1")->identity().cluster_id;
-    cluster_.network().intercept = [cluster_id, node = RouterOn(follower_).routes().OwnNumber()](Lane lane, std::string& frame) {
+    cluster_.network().intercept = [cluster_id, node = RouterOn(follower_).routes().OwnNumber()](Lane lane,
+                                                                                                 std::string& frame) {
       if (lane != Lane::kRaft || IsTermFrame(frame)) return;
       const RaftFrameContent content = DecodeRaftFrame(cluster_id, frame).value();
       if (NodeOf(content.messages.begin()->second.messages.front().to) == node) frame.clear();

@@ -251,7 +251,7 @@ TEST_F(NodeScanTest, ANodeScansOnlyTheShardsWhoseReadIndexIsConfirmed) {
   for (const uint32_t node : {1, 2}) {
     EXPECT_THAT(ScannedBy("n1", node), testing::IsSupersetOf(LedBy(node)));
     // The first scan has made the node ask its peers for their terms, which its followers need.
-    Run(absl::Milliseconds(100));
+    cluster_.simulator().RunFor(absl::Milliseconds(100));
     EXPECT_EQ(ScannedBy("n1", node), cluster_.shard_map().shards());
   }
   cluster_.Isolate("n1");

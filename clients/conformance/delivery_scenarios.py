@@ -66,7 +66,8 @@ class UndoneTurnTest(DeliveryScenario):
         self.assertEqual(self.ask("b", "get"), 0)
 
         driver.call("actor_delete", actor=orders["to"])
-        node.wait_until("the sender accepts tells", lambda: self.accepts_tell("add", 0))
+        # The deletion fails about 2,000 requests. Their outcomes fill the sender's inbox until it has handled them.
+        node.wait_until("the sender accepts tells", lambda: self.accepts_tell("add", 0), deadline=4 * node.DEADLINE)
         for _ in range(2):
             self.sdk.call("ask", **buy, idempotency_key="k")
         self.await_empty_queues()

@@ -250,9 +250,8 @@ class NodeScanTest : public LayoutTest {
 TEST_F(NodeScanTest, ANodeScansOnlyTheShardsWhoseReadIndexIsConfirmed) {
   for (const uint32_t node : {1, 2}) {
     EXPECT_THAT(ScannedBy("n1", node), testing::IsSupersetOf(LedBy(node)));
-    // The first scan has made the node ask its peers for their terms, which its followers need.
-    cluster_.simulator().RunFor(absl::Milliseconds(100));
-    EXPECT_EQ(ScannedBy("n1", node), cluster_.shard_map().shards());
+    // Its followers serve too, once it has learned its peers' terms, and new leaders have committed an entry.
+    EXPECT_TRUE(Eventually([&] { return ScannedBy("n1", node) == cluster_.shard_map().shards(); }));
   }
   cluster_.Isolate("n1");
   EXPECT_THAT(ScannedBy("n1", 1), IsEmpty());

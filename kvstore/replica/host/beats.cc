@@ -294,7 +294,7 @@ bool Beats::Heard(uint32_t node, Instant now) const {
 }
 
 bool Beats::KnowsLiveNodes(Instant now) const {
-  // The other nodes learn of a restart by gossip, so their first heartbeats are further apart than later ones.
+  // Each peer reconnects by itself, so one heartbeat does not show that the others are missing.
   constexpr Duration kTimeToHearAll = absl::Seconds(2);
   MutexLock lock(mutex_);
   return first_heartbeat_.has_value() && now - *first_heartbeat_ >= kTimeToHearAll;

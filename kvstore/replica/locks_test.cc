@@ -81,22 +81,6 @@ TEST_F(ShardLocksTest, AllPhasesMayShareAnEntry) {
   EXPECT_TRUE(state_.locks().empty());
 }
 
-// Replicas cut their batches differently, and must still agree on every revision.
-TEST_F(ShardLocksTest, AnIntentThatEndsInItsBatchTakesItsRevisionsWithoutARow) {
-  const uint64_t start = state_.applied().revision;
-  Apply(Lock(1, {Add("a", 1)}));
-  Apply(End(Phase::kFinish, 1));
-  const uint64_t revisions_of_one = state_.applied().revision - start;
-
-  const WriteKeys ended = Lock(2, {Add("a", 1)}), finish = End(Phase::kFinish, 2), open = Lock(3, {Add("b", 1)});
-  const std::vector<KeyWrite> writes = Commit(EncodeCommand(clock_, {&open, &ended, &finish})).at(0).change.writes;
-  EXPECT_EQ(state_.applied().revision, start + 2 * revisions_of_one + 1);
-  ASSERT_EQ(writes.size(), 2);
-  EXPECT_EQ(writes[0].key, "a");
-  EXPECT_EQ(writes[1].key, TxnRows(kRange).IntentKey(Attempt(3)));
-  EXPECT_EQ(writes[1].revision, start + revisions_of_one + 1);
-}
-
 TEST_F(ShardLocksTest, LaterRequestsOfABatchSeeAPlainSet) {
   const WriteKeys set = {.writes = {{"a", "1"}, {"{t}b", "1"}}};
   const WriteKeys lock = Lock(1, {Add("a", 2)}), finish = End(Phase::kFinish, 1);

@@ -281,7 +281,6 @@ bool ShardStateMachine::HasAnswered(const RequestId& id) const {
 }
 
 void ShardStateMachine::FinishChange(AnsweredRequests::Entry last, StateChange& change) {
-  WriteIntentRows(change);
   for (const KeyWrite& write : change.writes) may_have_ttls_ |= IsTtl(write.expires);
   change.applied->forgotten = answered_.forgotten();
   answered_.Save(last, change);

@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <deque>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -100,9 +99,6 @@ class ShardStateMachine {
     size_t next_entry = 0;
     size_t rewritten_bytes = 0;                     // the stored values that the current entry has put into the change
     std::optional<EntryBatch> part = std::nullopt;  // to be written before the evaluation goes on
-    // The attempts that have locked in this change and not ended yet. Their rows are added at its end, because a
-    // follower's batch usually has the end of the transaction too, and then needs no intent row at all.
-    std::set<std::string> unwritten_intents = {};
     bool deletes_ranges = false;  // whether a command has a range delete, which looks at keys that it does not name
     bool evaluated = false;
   };
@@ -138,9 +134,8 @@ class ShardStateMachine {
   Answer EndAttempt(const TxnPart& part, AnsweredRequests::Entry entry);
   Answer RunIntent(const Intent& intent, TxnVerdict verdict);
   RowKey FenceOf(const TxnAttempt& attempt) const { return {txn_rows_.FenceKey(attempt.group), SystemKind::kTxn}; }
-  void DeleteIntentRow(const std::string& attempt);
-  void WriteIntentRows(StateChange& change);
-  void WriteTxnRow(std::string key, std::optional<std::string> value);
+  // Returns the row's version.
+  uint64_t WriteTxnRow(std::string key, std::optional<std::string> value);
 
   bool Write(const StateChange& change, const raft::Raft& raft);
   // When the pending change, which leads to `next`, has been written.

@@ -35,7 +35,7 @@ size_t ShardStateMachine::AddTxnReads(const LogCommand& command, BatchReads& rea
 }
 
 std::vector<WriteOutcome> ShardStateMachine::Lock(const WriteKeys& lock) {
-  AppliedPoint& reached = *pending_->batch.change.applied;
+  const AppliedPoint& reached = *pending_->batch.change.applied;
   const std::string& attempt = lock.part->attempt;
   if (locks_.Find(attempt) == nullptr) {
     if (locks_.Blocks(lock)) return OnlyProgress(TxnProgress::kConflict);
@@ -43,8 +43,8 @@ std::vector<WriteOutcome> ShardStateMachine::Lock(const WriteKeys& lock) {
     // A key that is always locked by somebody would never be deleted otherwise.
     if (lock.HasAge()) DeleteExpiredKeys(lock);
     Intent intent{lock, reached.clock, EarliestSharedExpiry(lock, pending_->input.records)};
-    locks_.Add(std::move(intent), ++reached.revision);
-    pending_->unwritten_intents.insert(attempt);
+    const uint64_t revision = WriteTxnRow(txn_rows_.IntentKey(attempt), EncodeIntent(intent));
+    locks_.Add(std::move(intent), revision);
   }
   // A repeated Lock gets the same vote.
   return Vote(lock, pending_->input.records,
@@ -68,7 +68,7 @@ ShardStateMachine::Answer ShardStateMachine::EndAttempt(const TxnPart& part, Ans
     Remember(id, entry, *answer);
   }
   if (commits) WriteTxnRow(txn_rows_.DecisionKey(part.attempt), EncodeDecision(part));
-  DeleteIntentRow(part.attempt);
+  WriteTxnRow(txn_rows_.IntentKey(part.attempt), std::nullopt);
   locks_.Release(part.attempt);
   return answer;
 }
@@ -84,29 +84,14 @@ ShardStateMachine::Answer ShardStateMachine::RunIntent(const Intent& intent, Txn
   return answer;
 }
 
-void ShardStateMachine::DeleteIntentRow(const std::string& attempt) {
-  if (pending_->unwritten_intents.erase(attempt) == 0) return WriteTxnRow(txn_rows_.IntentKey(attempt), std::nullopt);
-  // Replicas cut their batches differently, so the deletion takes a revision even if there is no row to delete.
-  ++pending_->batch.change.applied->revision;
-}
-
-void ShardStateMachine::WriteIntentRows(StateChange& change) {
-  for (const std::string& attempt : std::exchange(pending_->unwritten_intents, {})) {
-    const LockTable::Holder& intent = *locks_.Find(attempt);
-    change.writes.push_back({.key = txn_rows_.IntentKey(attempt),
-                             .value = EncodeIntent(intent),
-                             .revision = intent.revision,
-                             .kind = SystemKind::kTxn});
-  }
-}
-
-void ShardStateMachine::WriteTxnRow(std::string key, std::optional<std::string> value) {
+uint64_t ShardStateMachine::WriteTxnRow(std::string key, std::optional<std::string> value) {
   StateChange& change = pending_->batch.change;
   const uint64_t revision = ++change.applied->revision;
   // Only the delete of a decision looks at such a row.
   if (TxnRows::IsDecision(key)) pending_->input.records[{key, SystemKind::kTxn}] = PartialRecord{{"", revision}};
   change.writes.push_back(
       {.key = std::move(key), .value = std::move(value), .revision = revision, .kind = SystemKind::kTxn});
+  return revision;
 }
 
 }  // namespace troupe::replica

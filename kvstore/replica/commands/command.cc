@@ -1,9 +1,6 @@
 #include "kvstore/replica/commands/command.h"
 
-#include <google/protobuf/arena.h>
-
 #include <algorithm>
-#include <cstddef>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -47,16 +44,6 @@ constexpr CommandType kCommandTypes[] = {
 constexpr char kNewestFormat = replica::kDiskSpaceFormat;
 constexpr char kOldestFormat = 2;
 constexpr size_t kHeader = 9;
-
-// A command has several small objects for each write. An arena on the stack saves their allocations.
-class CommandArena {
- public:
-  internal::v1::ShardCommand& NewCommand() { return *internal::v1::ShardCommand::default_instance().New(&arena_); }
-
- private:
-  alignas(std::max_align_t) char first_block_[8 << 10];
-  google::protobuf::Arena arena_{first_block_, sizeof(first_block_)};
-};
 
 void Set(const WriteKey& write, ShardWriteKey& out) {
   out.set_key(write.key);
@@ -271,8 +258,7 @@ KeyChange DecodeChange(internal::v1::ShardChange& from) {
 }
 
 std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests, bool scales_limits) {
-  CommandArena arena;
-  internal::v1::ShardCommand& command = arena.NewCommand();
+  internal::v1::ShardCommand command;
   char format = scales_limits ? replica::kSplitFormat : replica::kBaseFormat;
   for (const WriteKeys* request : requests) {
     EncodeWrites(*request, *command.add_requests());
@@ -344,8 +330,7 @@ absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
                                             bytes.empty() ? 0 : static_cast<uint8_t>(bytes.front()),
                                             ", which this program does not know; was it written by a newer one?"));
   }
-  CommandArena arena;
-  internal::v1::ShardCommand& from = arena.NewCommand();
+  internal::v1::ShardCommand from;
   if (bytes.size() < kHeader ||
       !from.ParseFromArray(bytes.data() + kHeader, static_cast<int>(bytes.size() - kHeader))) {
     return absl::DataLossError("an entry of the log is malformed");

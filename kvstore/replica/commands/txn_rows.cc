@@ -1,6 +1,7 @@
 #include "kvstore/replica/commands/txn_rows.h"
 
-#include "absl/container/inlined_vector.h"
+#include <vector>
+
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -18,8 +19,7 @@ std::string TxnAttempt::Name() const {
 std::optional<TxnAttempt> TxnAttempt::Parse(std::string_view name) {
   constexpr size_t kMaxNameBytes = 80, kHalfDigits = 16;
   if (name.size() > kMaxNameBytes) return std::nullopt;
-  const absl::InlinedVector<absl::string_view, 4> fields =
-      absl::StrSplit(absl::string_view(name.data(), name.size()), '/');
+  const std::vector<absl::string_view> fields = absl::StrSplit(absl::string_view(name.data(), name.size()), '/');
   TxnAttempt attempt;
   uint32_t home = 0;
   const bool valid = fields.size() == 4 && absl::SimpleAtoi(fields[0], &home) && home < kShardIdLimit &&

@@ -46,6 +46,10 @@ inline constexpr uint32_t kHistoryTrimVersion = 15;
 inline constexpr uint32_t kInheritanceCleanupVersion = 15;
 // An operator can stop leaders from slowing writes for a follower that is catching up.
 inline constexpr uint32_t kPacingSwitchVersion = 15;
+// Users can have passwords and roles on key ranges, through etcd's Auth service.
+inline constexpr uint32_t kEtcdAuthVersion = 15;
+// The cluster map has the addresses of etcd's member list.
+inline constexpr uint32_t kEtcdMembersVersion = 15;
 // The version at which new clusters start.
 inline constexpr uint32_t kNewestClusterVersion = 15;
 

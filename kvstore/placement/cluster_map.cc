@@ -123,6 +123,8 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     out.set_zone(node.zone);
     out.set_storage_off(!node.storage);
     out.set_state(static_cast<uint32_t>(node.state));
+    out.set_etcd_client_address(node.etcd.client);
+    out.set_etcd_peer_address(node.etcd.peer);
   }
   for (const auto& [shard, group] : map.groups) {
     auto& out = *row.add_groups();
@@ -182,7 +184,8 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
   for (const auto& node : row.nodes()) {
     if (node.state() > static_cast<uint32_t>(ClusterMap::NodeState::kRemoved)) return damaged;
     map.nodes.push_back({node.number(), node.id(), node.name(), raft::ReplicaId(node.displaced()), node.zone(),
-                         !node.storage_off(), static_cast<ClusterMap::NodeState>(node.state())});
+                         !node.storage_off(), static_cast<ClusterMap::NodeState>(node.state()),
+ EtcdAddresses{node.etcd_client_address(), node.etcd_peer_address()}});
   }
   for (const auto& group : row.groups()) {
     if (group.shard() > kMapShard || group.copies().empty()) return damaged;

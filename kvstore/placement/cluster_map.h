@@ -40,6 +40,14 @@ namespace troupe {
 inline constexpr char kMapKey[] = "map";
 inline constexpr uint32_t kDefaultReplicationFactor = 3;
 
+// The HOST:PORT of a node's etcd API and of its own port, for etcd's member list. Both are empty without --etcd-listen.
+struct EtcdAddresses {
+  std::string client;
+  std::string peer;
+
+  bool operator==(const EtcdAddresses&) const = default;
+};
+
 struct ClusterMap {
   enum class NodeState : uint8_t {
     kActive,
@@ -65,6 +73,7 @@ struct ClusterMap {
     std::string zone;
     bool storage = true;
     NodeState state = NodeState::kActive;
+    EtcdAddresses etcd = {};  // as of the node's last start, and empty below kEtcdMembersVersion
 
     // Whether the node is meant to hold replicas.
     bool Stores() const { return storage && (state == NodeState::kActive || state == NodeState::kDraining); }

@@ -75,6 +75,8 @@ struct WireFormat<NodeProfile> {
     out.set_storage_off(!profile.storage);
     out.set_supported_version(profile.supported_version);
     out.set_directory_format(profile.directory_format);
+    out.set_etcd_client_address(profile.etcd.client);
+    out.set_etcd_peer_address(profile.etcd.peer);
     if (profile.space != nullptr) out.set_space(EncodeNodeSpace(*profile.space));
     return out;
   }
@@ -84,7 +86,8 @@ struct WireFormat<NodeProfile> {
                        .storage = !proto.storage_off(),
                        .supported_version = proto.supported_version(),
                        .directory_format = proto.directory_format(),
-                       .space = DecodeNodeSpace(proto.space())};
+                       .space = DecodeNodeSpace(proto.space()),
+.etcd = {proto.etcd_client_address(), proto.etcd_peer_address()}};
   }
 };
 

@@ -131,6 +131,7 @@ void AdmitNodes(ClusterMap& map, const std::vector<NodeProfile>& live) {
     if (node == map.nodes.end()) node = map.nodes.insert(node, {++map.last_node_number, profile.id, profile.name});
     node->zone = profile.zone;
     node->storage = profile.storage;
+    if (map.version >= kEtcdMembersVersion) node->etcd = profile.etcd;
   }
 }
 

@@ -24,6 +24,7 @@ struct NodeProfile {
   uint32_t directory_format = kNewestClusterVersion;
   // A new node sends no heartbeats before it is in the map, and replicas move to it at that moment. May be null.
   std::shared_ptr<const NodeSpace> space = nullptr;
+  EtcdAddresses etcd = {};
 };
 
 // The settings of a new cluster.
@@ -37,7 +38,7 @@ struct ClusterSettings {
 // The cluster's version is the format of the founder's directory.
 ClusterMap FoundingMap(const ClusterSettings& settings, const NodeProfile& founder);
 
-// Numbers the nodes that are new, and updates the zone and storage setting of the others. A node whose binary is too
+// Numbers the nodes that are new, and updates the settings and addresses of the others. A node whose binary is too
 // old for the cluster is left out.
 void AdmitNodes(ClusterMap& map, const std::vector<NodeProfile>& live);
 

@@ -165,7 +165,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       cluster_service_(cluster_, router_, placement_observer_, facts),
       placement_service_(cluster_, router_, placement_observer_),
       actor_service_(cluster_),
-      auth_(cluster_, router_, env.tls, env.secure_random),
+      auth_(cluster_, router_, {.tls = env.tls, .etcd = !env.etcd_address.empty()}, env.secure_random),
       app_host_(std::make_unique<AppHost>(cluster_, WithReservedTypes(env.app == nullptr ? App() : *env.app))),
       virtual_actors_(std::make_unique<VirtualRuntime>(
           cluster_, router_, app_host_->app(), env.budget.active_actor_bytes, env.random.Split("virtual actors"))) {
@@ -270,7 +270,8 @@ void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::sh
                          .name = identity.name,
                          .zone = env.placement.zone,
                          .storage = env.placement.storage,
-                         .directory_format = env.format};
+                         .directory_format = env.format,
+.etcd = env.etcd_address.empty() ? EtcdAddresses() : EtcdAddresses{env.etcd_address, identity.address}};
   placement_ = system_->Spawn<Placement>(SpawnOptions{},
                                          PlacementHost{.cluster = cluster_,
                                                        .writer = env.disk.writer,

@@ -99,7 +99,9 @@ struct Env {
   // Called once, on any thread, when the node has been decommissioned. The caller should leave gossip and stop.
   std::function<void()> decommissioned = [] {};
   StoreBudget budget = {};
-  bool tls = false;  // only then are callers authenticated, so only then does the node follow the users
+  // The node follows the users only if it has TLS or etcd's API, since no other node authenticates callers.
+  bool tls = false;
+  std::string etcd_address = {};  // the advertised HOST:PORT of etcd's API; empty if that is off
   RandomBytes secure_random = SecureRandomBytes;  // for tokens
   GossipSettings gossip = {};
   Probation probation = {};

@@ -11,6 +11,7 @@
 #   libmicrohttpd    HTTP on our event loop; cpp-httplib needs a thread per connection
 #   wslay            WebSocket framing, without I/O of its own
 #   nlohmann-json    strict JSON; protobuf's parser accepts invalid escapes
+#   libcrypt         bcrypt, for the passwords of etcd's users; libc6-dev installs it
 #   jemalloc         glibc's malloc is slow when one thread frees what another allocated
 for_build=(
   bazel-bootstrap bazel-rules-cc bazel-skylib bazel-platforms bazel-rules-java bazel-rules-proto g++ pkgconf

@@ -68,6 +68,11 @@ absl::Status AuthClient::RevokeToken(const std::string& id, absl::Duration timeo
   return calls_->Call(&AuthStub::RevokeToken, request, {timeout, RetryIfNotApplied}).status();
 }
 
+absl::StatusOr<auth::v1::ImportEtcdUsersResponse> AuthClient::ImportEtcdUsers(
+    const auth::v1::ImportEtcdUsersRequest& request, absl::Duration timeout) {
+  return calls_->Call(&AuthStub::ImportEtcdUsers, request, {timeout});
+}
+
 void AuthClient::CancelCalls() { calls_->CancelCalls(); }
 
 }  // namespace troupe

@@ -43,6 +43,8 @@ class AuthClient final : public AuthApi {
   absl::StatusOr<auth::v1::CreateTokenResponse> CreateToken(const auth::v1::CreateTokenRequest& request,
                                                             absl::Duration timeout) override;
   absl::Status RevokeToken(const std::string& id, absl::Duration timeout) override;
+  absl::StatusOr<auth::v1::ImportEtcdUsersResponse> ImportEtcdUsers(const auth::v1::ImportEtcdUsersRequest& request,
+                                                                    absl::Duration timeout) override;
 
   // Fails the calls in flight with CANCELLED. Later calls are not affected.
   void CancelCalls();

@@ -54,7 +54,8 @@ void TlsContext::Reload() {
     rejected_at_ = absl::Now();
     return SetReloadError(parsed.status());
   }
-  LOG(INFO) << "reloaded the TLS files; the certificate expires on "
+  LOG(INFO) << "reloaded the TLS files" << (options_.is_for_client_port() ? " of " + options_.port_flags + "-cert" : "")
+            << "; the certificate expires on "
             << absl::FormatTime("%Y-%m-%d", (*parsed)->certificate().expires, absl::UTCTimeZone());
   MutexLock lock(mutex_);
   credentials_.swap(*parsed);
@@ -95,6 +96,7 @@ std::unique_ptr<TlsStream> TlsContext::Accept(int fd, Protocol protocol) const {
 }
 
 std::unique_ptr<TlsStream> TlsContext::Connect(int fd) const {
+  CHECK(!options_.is_for_client_port()) << "a client port's certificate never makes a peer";
   SSL* ssl = NewSsl(*credentials());
   SSL_set_connect_state(ssl);
   return std::make_unique<TlsStream>(fd, ssl);

@@ -1,4 +1,5 @@
-// A node's certificate, key and CA bundle, for all its listeners and dialers. TLS itself is OpenSSL's.
+// A node's certificate, key and CA bundle, for all its listeners and dialers, or those of one client port. TLS itself
+// is OpenSSL's.
 //
 // Read next: tls_stream.h for a connection, tls_credentials.h for the checks on the files, and remote_peer.h.
 #ifndef TROUPE_CLUSTER_TLS_TLS_CONTEXT_H_
@@ -24,13 +25,22 @@ struct TlsOptions {
   // Paths of PEM files. Intermediates follow the certificate in its file.
   std::string certificate, key, ca;
   // The certificate must be for this node.
-  std::string node_name;
+  std::string node_name = {};
   TlsMode mode = TlsMode::kRequired;
+
+  // For one client port: the prefix of its flags, such as "--http-tls". Its certificate may be from any issuer and for
+  // any name, so such a context must never serve or dial a peer. `ca` then verifies only clients, and may be empty for
+  // none.
+  std::string port_flags = {};
+  // Whether `ca` is the port's own. Otherwise it is that of --tls-ca.
+  bool own_ca = false;
+
+  bool is_for_client_port() const { return !port_flags.empty(); }
 };
 
 struct TlsState {
   absl::Time certificate_expires;  // the earliest in its chain
-  absl::Time ca_expires;           // the root that the chain leads to
+  absl::Time ca_expires;           // the root that the chain leads to; see TlsCredentials for a client port
   // The total validity of those two.
   absl::Duration certificate_lifetime = absl::InfiniteDuration();
   absl::Duration ca_lifetime = absl::InfiniteDuration();
@@ -54,6 +64,7 @@ class TlsContext {
   void Reload();
 
   TlsMode mode() const { return options_.mode; }
+  const TlsOptions& options() const { return options_; }
   TlsState state() const;
   // The set in use. It does not change; a reload replaces it.
   std::shared_ptr<const TlsCredentials> credentials() const;

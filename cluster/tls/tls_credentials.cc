@@ -3,14 +3,17 @@
 #include <glog/logging.h>
 #include <openssl/pem.h>
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "cluster/tls/certificate.h"
 #include "cluster/tls/tls_context.h"
 #include "support/file.h"
@@ -28,7 +31,7 @@ constexpr int kMaxNamedCas = 16;
 constexpr char kReissue[] = "issue a new certificate, for example with troupe certs";
 
 struct PemFile {
-  const char* flag;
+  std::string flag;
   const std::string& path;
 
   absl::Status Error(const std::string& problem, const std::string& remedy) const {
@@ -36,9 +39,16 @@ struct PemFile {
   }
 };
 
-PemFile CertificateFile(const TlsOptions& options) { return {"--tls-cert", options.certificate}; }
-PemFile KeyFile(const TlsOptions& options) { return {"--tls-key", options.key}; }
-PemFile CaFile(const TlsOptions& options) { return {"--tls-ca", options.ca}; }
+std::string FlagPrefix(const TlsOptions& options) {
+  return options.is_for_client_port() ? options.port_flags : "--tls";
+}
+PemFile CertificateFile(const TlsOptions& options) { return {FlagPrefix(options) + "-cert", options.certificate}; }
+PemFile KeyFile(const TlsOptions& options) { return {FlagPrefix(options) + "-key", options.key}; }
+PemFile CaFile(const TlsOptions& options) {
+  return {options.own_ca ? options.port_flags + "-ca" : "--tls-ca", options.ca};
+}
+
+bool HasCa(const TlsOptions& options) { return !options.is_for_client_port() || !options.ca.empty(); }
 
 std::string DateOf(absl::Time time) { return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC", time, absl::UTCTimeZone()); }
 
@@ -166,7 +176,8 @@ OpenSslPtr<SSL_CTX> NewSslContext(const Certificates& cas) {
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(context, 0);
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
-  SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
+  // Without a CA, a client is not asked for a certificate, so no connection has one.
+  SSL_CTX_set_verify(context, sk_X509_num(cas.get()) > 0 ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
   SSL_CTX_set_alpn_select_cb(context, SelectProtocol, nullptr);
   for (int i = 0; i < sk_X509_num(cas.get()); ++i) {
     X509* ca = sk_X509_value(cas.get(), i);
@@ -176,14 +187,49 @@ OpenSslPtr<SSL_CTX> NewSslContext(const Certificates& cas) {
   return owner;
 }
 
-bool UseChain(SSL_CTX* context, const Certificates& chain, EVP_PKEY* key) {
+// Presents the first `links` certificates of the chain.
+bool UseChain(SSL_CTX* context, const Certificates& chain, int links, EVP_PKEY* key) {
   ERR_clear_error();
   if (SSL_CTX_use_certificate(context, sk_X509_value(chain.get(), 0)) != 1) return false;
-  // The other side has the root.
-  for (int i = 1; i + 1 < sk_X509_num(chain.get()); ++i) {
+  for (int i = 1; i < links; ++i) {
     if (SSL_CTX_add1_chain_cert(context, sk_X509_value(chain.get(), i)) != 1) return false;
   }
   return SSL_CTX_use_PrivateKey(context, key) == 1;
+}
+
+// Returns the chain from the node's certificate to its root.
+absl::StatusOr<Certificates> CheckNodeCertificate(SSL_CTX* context, const Certificates& presented,
+                                                  const TlsOptions& options) {
+  const PemFile file = CertificateFile(options);
+  if (absl::Status usable = CheckUsages(file, sk_X509_value(presented.get(), 0)); !usable.ok()) return usable;
+  absl::StatusOr<Certificates> chain = VerifyChain(SSL_CTX_get_cert_store(context), presented, options);
+  if (!chain.ok()) return chain.status();
+  const CertificateIdentity identity = IdentityOfChain(chain->get());
+  if (identity.IsForNode(options.node_name)) return chain;
+  return file.Error(absl::StrCat("is for ", PrintableName(identity), ", but this node is ", options.node_name),
+                    absl::StrCat("give a certificate with the common name ", options.node_name, ", or correct --name"));
+}
+
+// Only the clients know the issuer of a port's certificate, so its chain cannot be verified here.
+absl::Status CheckPortCertificate(const PemFile& file, X509* certificate) {
+  if (X509_check_purpose(certificate, X509_PURPOSE_SSL_SERVER, /*ca=*/0) != 1) {
+    return file.Error("is not a server's certificate", "give one with the extended key usage serverAuth");
+  }
+  const absl::Time now = absl::Now();
+  if (now > NotAfter(certificate))
+    return file.Error("expired at " + DateOf(NotAfter(certificate)), "renew the certificate");
+  if (now >= NotBefore(certificate)) return absl::OkStatus();
+  return file.Error("is not valid before " + DateOf(NotBefore(certificate)),
+                    "check the clocks of this machine and of the issuer");
+}
+
+std::vector<TlsCredentials::Expiry> ExpiriesOf(const Certificates& certificates) {
+  std::vector<TlsCredentials::Expiry> expiries;
+  for (int i = 0; i < sk_X509_num(certificates.get()); ++i) {
+    const X509* each = sk_X509_value(certificates.get(), i);
+    expiries.push_back({.expires = NotAfter(each), .lifetime = NotAfter(each) - NotBefore(each)});
+  }
+  return expiries;
 }
 
 }  // namespace
@@ -192,7 +238,7 @@ absl::StatusOr<NodeTlsFiles> NodeTlsFiles::Read(const TlsOptions& options) {
   NodeTlsFiles files;
   absl::Status status = ReadPemFile(CertificateFile(options), files.certificate);
   if (status.ok()) status = ReadPemFile(KeyFile(options), files.key);
-  if (status.ok()) status = ReadPemFile(CaFile(options), files.ca);
+  if (status.ok() && HasCa(options)) status = ReadPemFile(CaFile(options), files.ca);
   if (!status.ok()) return status;
   return files;
 }
@@ -202,11 +248,12 @@ absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(Node
   // Errors left in this thread's queue would confuse its next user, which may be gRPC.
   const absl::Cleanup clear_errors = [] { ERR_clear_error(); };
   const PemFile file = CertificateFile(options);
-  const absl::StatusOr<Certificates> presented = ParseCertificates(file, files.certificate);
+  absl::StatusOr<Certificates> presented = ParseCertificates(file, files.certificate);
   if (!presented.ok()) return presented.status();
   const absl::StatusOr<OpenSslPtr<EVP_PKEY>> key = ParseKey(KeyFile(options), files.key);
   if (!key.ok()) return key.status();
-  const absl::StatusOr<Certificates> cas = ParseCertificates(CaFile(options), files.ca);
+  const absl::StatusOr<Certificates> cas =
+      HasCa(options) ? ParseCertificates(CaFile(options), files.ca) : Certificates(sk_X509_new_null());
   if (!cas.ok()) return cas.status();
 
   X509* own = sk_X509_value(presented->get(), 0);
@@ -215,29 +262,33 @@ absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(Node
                                   "give the key of the first certificate in that file");
   }
   if (absl::Status usable = CheckKeyType(KeyFile(options), key->get()); !usable.ok()) return usable;
-  if (absl::Status usable = CheckUsages(file, own); !usable.ok()) return usable;
   OpenSslPtr<SSL_CTX> context = NewSslContext(*cas);
-  const absl::StatusOr<Certificates> chain = VerifyChain(SSL_CTX_get_cert_store(context.get()), *presented, options);
-  if (!chain.ok()) return chain.status();
-  const CertificateIdentity identity = IdentityOfChain(chain->get());
-  if (!identity.IsForNode(options.node_name)) {
-    return file.Error(
-        absl::StrCat("is for ", PrintableName(identity), ", but this node is ", options.node_name),
-        absl::StrCat("give a certificate with the common name ", options.node_name, ", or correct --name"));
+  auto credentials = std::make_shared<TlsCredentials>();
+  Certificates chain;
+  int sent_links = 0;
+  if (options.is_for_client_port()) {
+    if (absl::Status usable = CheckPortCertificate(file, own); !usable.ok()) return usable;
+    // As in etcd, the port's CA may be an intermediate one. Trusting its root instead would admit more clients.
+    if (options.own_ca) X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
+    chain = *std::move(presented);
+    sent_links = sk_X509_num(chain.get());
+    // A public issuer's chain may end in an expired cross-certificate that clients do not need, so only the first
+    // counts.
+    credentials->certificate_ = ExpiriesOf(chain).front();
+    if (options.own_ca) credentials->ca_ = std::ranges::max(ExpiriesOf(*cas), {}, &Expiry::expires);
+  } else {
+    absl::StatusOr<Certificates> verified = CheckNodeCertificate(context.get(), *presented, options);
+    if (!verified.ok()) return verified.status();
+    chain = *std::move(verified);
+    sent_links = sk_X509_num(chain.get()) - 1;  // the other side has the root
+    credentials->certificate_ = std::ranges::min(ExpiriesOf(chain), {}, &Expiry::expires);
+    credentials->ca_ = ExpiriesOf(chain).back();
   }
-  if (!UseChain(context.get(), *chain, key->get())) {
+  if (!UseChain(context.get(), chain, sent_links, key->get())) {
     return file.Error(absl::StrCat("is rejected by OpenSSL: ", OpenSslReason()), kReissue);
   }
-
-  auto credentials = std::make_shared<TlsCredentials>();
   credentials->files_ = std::move(files);
   credentials->ssl_context_ = std::move(context);
-  for (int i = 0; i < sk_X509_num(chain->get()); ++i) {
-    const X509* link = sk_X509_value(chain->get(), i);
-    const Expiry expiry{.expires = NotAfter(link), .lifetime = NotAfter(link) - NotBefore(link)};
-    if (i == 0 || expiry.expires < credentials->certificate_.expires) credentials->certificate_ = expiry;
-    credentials->ca_ = expiry;
-  }
   return std::shared_ptr<const TlsCredentials>(std::move(credentials));
 }
 

@@ -26,8 +26,8 @@ struct NodeTlsFiles {
 class TlsCredentials {
  public:
   struct Expiry {
-    absl::Time expires;
-    absl::Duration lifetime;
+    absl::Time expires = absl::InfiniteFuture();
+    absl::Duration lifetime = absl::InfiniteDuration();
   };
 
   // Applies the checks that peers will apply, so that a mistake shows on the node that has it.
@@ -36,7 +36,8 @@ class TlsCredentials {
   const NodeTlsFiles& files() const { return files_; }
   // For both servers and clients. A server's SSL object must have its ALPN protocol, a C string, as its app data.
   ssl_ctx_st* ssl_context() const { return ssl_context_.get(); }
-  // The certificate of the chain that expires first, and the chain's root.
+  // The certificate of the chain that expires first, and the chain's root. For a client port: its own certificate,
+  // and the last of its own CAs to expire, which is never if it has none.
   Expiry certificate() const { return certificate_; }
   Expiry ca() const { return ca_; }
 

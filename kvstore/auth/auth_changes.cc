@@ -20,6 +20,10 @@ using RepeatedStrings = google::protobuf::RepeatedPtrField<std::string>;
 // These errors do not quote the name, which may be a token that was pasted in the wrong place.
 absl::Status CheckRoleName(const std::string& name) {
   if (IsAuthName(name)) return absl::OkStatus();
+  if (IsEtcdRoleName(name)) {
+    return absl::InvalidArgumentError(
+        "a role name has no slash, unless it is a role of etcd's API; change or grant such a role with etcdctl");
+  }
   return absl::InvalidArgumentError(
       "a role name has 1 to 64 letters, digits and the characters . _ - @, and starts with a letter or a digit");
 }
@@ -124,6 +128,8 @@ absl::Status ChangeKeyspace(const v1::UpdateUserRequest& request, UserRow& user)
     }
     user.clear_keyspace();
     user.clear_keyspace_read_only();
+    // The keyspace's root has chosen the password and the roles, which must not lead into the user's next keyspace.
+    user.clear_etcd();
   }
   if (!request.has_grant_keyspace()) return absl::OkStatus();
   // Replacing it would silently point the user's running clients at other data.
@@ -146,6 +152,22 @@ absl::Status CheckListSizes(std::initializer_list<const RepeatedStrings*> lists)
 
 void RevokeTokensOf(AuthRows& rows, const std::string& user) {
   std::erase_if(rows.tokens, [&](const auto& entry) { return entry.second.user() == user; });
+}
+
+absl::Status DeleteEtcdRole(AuthRows& rows, const std::string& stored_name) {
+  if (rows.roles.erase(stored_name) + rows.unreadable.erase(kRoleKeyPrefix + stored_name) == 0) {
+    return NoSuch("role", stored_name);
+  }
+  // As in etcd, its users lose the role.
+  for (auto& [name, user] : rows.users) {
+    if (!user.has_etcd()) continue;
+    RepeatedStrings& roles = *user.mutable_etcd()->mutable_roles();
+    const auto is_deleted = [&keyspace = user.keyspace(), &stored_name](const std::string& role) {
+      return EtcdRoleName(keyspace, role) == stored_name;
+    };
+    roles.erase(std::remove_if(roles.begin(), roles.end(), is_deleted), roles.end());
+  }
+  return absl::OkStatus();
 }
 
 size_t BytesOfRows(const std::map<std::string, std::string>& values) {
@@ -175,6 +197,7 @@ absl::Status UpdateRole(AuthRows& rows, const v1::UpdateRoleRequest& request) {
 }
 
 absl::Status DeleteRole(AuthRows& rows, const std::string& name) {
+  if (IsEtcdRoleName(name)) return DeleteEtcdRole(rows, name);
   if (absl::Status status = CheckChangeableRole(name); !status.ok()) return status;
   if (rows.roles.erase(name) + rows.unreadable.erase(kRoleKeyPrefix + name) == 0) return NoSuch("role", name);
   for (const auto& [user_name, user] : rows.users) {

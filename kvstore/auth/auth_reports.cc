@@ -21,6 +21,7 @@ v1::Role ReportRole(const AuthRows& rows, const std::string& name) {
   for (const PrefixKind& kind : kPrefixKinds) *(permissions.*kind.mutable_in_message)() = (row.*kind.in_row)();
   permissions.set_monitor(row.monitor());
   permissions.set_admin(row.admin());
+  *role.mutable_etcd_permissions() = row.etcd_permissions();
   return role;
 }
 
@@ -37,6 +38,11 @@ v1::User ReportUser(const AuthRows& rows, const std::string& name) {
   if (!row.keyspace().empty()) {
     user.mutable_keyspace()->set_name(row.keyspace());
     user.mutable_keyspace()->set_read_only(row.keyspace_read_only());
+  }
+  if (row.has_etcd()) {
+    *user.mutable_etcd()->mutable_roles() = row.etcd().roles();
+    user.mutable_etcd()->set_limited(row.etcd().limited());
+    user.mutable_etcd()->set_has_password(row.etcd().has_password());
   }
   for (const auto& [id, token] : rows.tokens) {
     if (token.user() == name) *user.add_tokens() = ReportToken(rows, id);

@@ -16,11 +16,12 @@ namespace {
 
 bool IsValidRow(const std::string& name, const internal::v1::UserRow& user) {
   if (!user.keyspace().empty() && !IsKeyspaceName(user.keyspace())) return false;
+  if (user.has_etcd() && user.keyspace().empty()) return false;
   return IsUserName(name) && name != kAdminUser && std::ranges::all_of(user.roles(), IsAuthName);
 }
 
 bool IsValidRow(const std::string& name, const internal::v1::RoleRow&) {
-  return IsAuthName(name) && !IsBuiltInRole(name);
+  return (IsAuthName(name) && !IsBuiltInRole(name)) || IsEtcdRoleName(name);
 }
 
 bool IsValidRow(const std::string& id, const internal::v1::TokenRow& token) {
@@ -45,6 +46,32 @@ const internal::v1::RoleRow* NewBuiltInRole(bool admin) {
   return role;
 }
 
+KeyBounds BoundsOfPermission(const auth::v1::EtcdPermission& permission) {
+  if (permission.range_end().empty()) return {permission.key(), permission.key() + '\0'};
+  const bool is_unbounded = permission.range_end() == std::string_view("\0", 1);
+  return {permission.key(), is_unbounded ? "" : permission.range_end()};
+}
+
+EtcdRights EtcdRightsOf(const AuthRows& rows, const internal::v1::UserRow& user) {
+  std::vector<KeyBounds> readable, writable;
+  for (const auth::v1::EtcdPermission* permission : rows.EtcdPermissionsOf(user)) {
+    if (permission->read()) readable.push_back(BoundsOfPermission(*permission));
+    if (permission->write()) writable.push_back(BoundsOfPermission(*permission));
+  }
+  const internal::v1::EtcdAccountRow& account = user.etcd();
+  EtcdRights rights{.roles = {account.roles().begin(), account.roles().end()},
+                    .limited = account.limited(),
+                    .readable = KeyRangeSet(std::move(readable)),
+                    .writable = KeyRangeSet(std::move(writable)),
+                    .no_password = account.no_password()};
+  if (account.has_password()) {
+    const internal::v1::PasswordVerifier& stored = account.password();
+    rights.password =
+        StoredPassword{stored.bcrypt_setting(), stored.token_key(), stored.token_id(), stored.token_sha256()};
+  }
+  return rights;
+}
+
 }  // namespace
 
 bool IsAuthName(std::string_view name) {
@@ -65,6 +92,16 @@ std::string UserArgument(const std::string& name) {
   return IsAuthName(name) ? name : "'" + absl::StrReplaceAll(name, {{"'", "'\\''"}}) + "'";
 }
 
+std::string EtcdRoleName(std::string_view keyspace, std::string_view name) {
+  return std::string(keyspace).append("/").append(name);
+}
+
+bool IsEtcdRoleName(std::string_view stored_name) {
+  const size_t slash = stored_name.find('/');
+  return slash != std::string_view::npos && IsKeyspaceName(stored_name.substr(0, slash)) &&
+         IsUserName(stored_name.substr(slash + 1));
+}
+
 bool IsBuiltInRole(std::string_view name) { return name == kAdminRole || name == kMonitorRole; }
 
 absl::Time ExpiryOf(const internal::v1::TokenRow& token) {
@@ -76,6 +113,8 @@ AuthRows AuthRows::Decode(const std::vector<KeyRecord>& rows) {
   for (const KeyRecord& row : rows) {
     if (row.key == kAuthRevisionKey) {
       decoded.revision = row.record;
+    } else if (row.key == kEtcdAuthEnabledKey) {
+      decoded.etcd_auth_enabled = true;  // whatever the value, so that a damaged row cannot open the port
     } else if (!DecodeRow(row, kUserKeyPrefix, decoded.users) && !DecodeRow(row, kRoleKeyPrefix, decoded.roles) &&
                !DecodeRow(row, kTokenKeyPrefix, decoded.tokens)) {
       decoded.unreadable[row.key] = row.record.value;
@@ -89,6 +128,7 @@ std::map<std::string, std::string> AuthRows::Encode() const {
   for (const auto& [name, user] : users) values[kUserKeyPrefix + name] = user.SerializeAsString();
   for (const auto& [name, role] : roles) values[kRoleKeyPrefix + name] = role.SerializeAsString();
   for (const auto& [id, token] : tokens) values[kTokenKeyPrefix + id] = token.SerializeAsString();
+  if (etcd_auth_enabled) values[kEtcdAuthEnabledKey] = "enabled";
   return values;
 }
 
@@ -121,11 +161,26 @@ Permissions AuthRows::PermissionsOf(const internal::v1::UserRow& user) const {
   return all;
 }
 
+std::vector<const auth::v1::EtcdPermission*> AuthRows::EtcdPermissionsOf(const internal::v1::UserRow& user) const {
+  std::vector<const auth::v1::EtcdPermission*> all;
+  for (const std::string& name : user.etcd().roles()) {
+    const auto role = roles.find(EtcdRoleName(user.keyspace(), name));
+    if (role == roles.end()) continue;
+    for (const auth::v1::EtcdPermission& permission : role->second.etcd_permissions()) all.push_back(&permission);
+  }
+  return all;
+}
+
 AuthPolicy AuthRows::ToPolicy() const {
   std::vector<AuthUser> all_users;
   all_users.reserve(users.size());
   for (const auto& [name, user] : users) {
-    all_users.push_back({name, PermissionsOf(user), user.keyspace(), user.keyspace_read_only()});
+    all_users.push_back({.name = name,
+                         .permissions = PermissionsOf(user),
+                         .keyspace = user.keyspace(),
+                         .keyspace_read_only = user.keyspace_read_only(),
+                         .has_native_roles = !user.roles().empty(),
+                         .etcd = EtcdRightsOf(*this, user)});
   }
   std::vector<HashedToken> all_tokens;
   all_tokens.reserve(tokens.size());
@@ -133,7 +188,7 @@ AuthPolicy AuthRows::ToPolicy() const {
     const absl::Duration lifetime = ExpiryOf(token) - absl::FromUnixMillis(token.create_unix_ms());
     all_tokens.push_back({id, token.sha256(), token.user(), ExpiryOf(token), lifetime});
   }
-  return AuthPolicy(std::move(all_users), all_tokens);
+  return AuthPolicy(std::move(all_users), all_tokens, etcd_auth_enabled);
 }
 
 }  // namespace troupe

@@ -1,4 +1,5 @@
 // Users, roles and tokens as they are stored: the system rows {auth}user/NAME, {auth}role/NAME and {auth}token/ID.
+// A role of etcd's API is named KEYSPACE/NAME, and the row {auth}etcd exists while etcd's AuthEnable is in force.
 // Every change also gives the row {auth}revision a new random value, so that one read tells whether anything changed.
 #ifndef TROUPE_KVSTORE_AUTH_AUTH_ROWS_H_
 #define TROUPE_KVSTORE_AUTH_AUTH_ROWS_H_
@@ -17,6 +18,7 @@ namespace troupe {
 
 inline constexpr char kAuthKeyPrefix[] = "{auth}";
 inline constexpr char kAuthRevisionKey[] = "{auth}revision";
+inline constexpr char kEtcdAuthEnabledKey[] = "{auth}etcd";
 inline constexpr char kUserKeyPrefix[] = "{auth}user/";
 inline constexpr char kRoleKeyPrefix[] = "{auth}role/";
 inline constexpr char kTokenKeyPrefix[] = "{auth}token/";
@@ -30,6 +32,9 @@ bool IsAuthName(std::string_view name);
 bool IsUserName(std::string_view name);
 // The name as an argument of a shell command.
 std::string UserArgument(const std::string& name);
+// The stored name of a role of etcd's API. Its own name follows the rules for users.
+std::string EtcdRoleName(std::string_view keyspace, std::string_view name);
+bool IsEtcdRoleName(std::string_view stored_name);
 bool IsBuiltInRole(std::string_view name);
 absl::Time ExpiryOf(const internal::v1::TokenRow& token);
 
@@ -42,12 +47,15 @@ struct AuthRows {
   const internal::v1::RoleRow* FindRole(const std::string& name) const;
   // The union of the user's roles. A role that does not exist grants nothing.
   Permissions PermissionsOf(const internal::v1::UserRow& user) const;
+  // The permissions of all the user's etcd roles. They point into `roles`.
+  std::vector<const auth::v1::EtcdPermission*> EtcdPermissionsOf(const internal::v1::UserRow& user) const;
   AuthPolicy ToPolicy() const;
 
   // The built-in user and roles are not stored.
   std::map<std::string, internal::v1::UserRow> users;
   std::map<std::string, internal::v1::RoleRow> roles;
   std::map<std::string, internal::v1::TokenRow> tokens;
+  bool etcd_auth_enabled = false;
   // Values by key. They grant nothing, and stay until they are replaced or removed.
   std::map<std::string, std::string> unreadable;
   // None before the first change.

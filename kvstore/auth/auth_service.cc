@@ -20,6 +20,7 @@ namespace {
 const Duration kPropagationTime = PolicyCache::kPollInterval + absl::Milliseconds(200);
 // With less time than this left, a retry would only replace a clear error with an unknown outcome.
 constexpr Duration kMinTimeForRetry = absl::Milliseconds(200);
+constexpr size_t kMaxQueuedChanges = 512;
 
 // Leaves time for the answer to reach the caller.
 Duration WorkingTime(Duration timeout) { return timeout - std::min(timeout / 4, absl::Milliseconds(100)); }
@@ -36,6 +37,10 @@ absl::Status WriteFailure(const absl::Status& status) {
           absl::StrCat("the change may or may not have been made: ", status.message())};
 }
 
+absl::Status OvertakenError() {
+  return absl::UnavailableError("other changes kept coming first, so this one was not made; retry");
+}
+
 bool HasMessagingPrefixes(const auth::v1::Permissions& permissions) {
   return permissions.publish_size() + permissions.subscribe_size() + permissions.pool_size() + permissions.host_size() >
          0;
@@ -50,7 +55,7 @@ Response EmptyResponse(const AuthRows&) {
 
 struct AuthService::Change {
   std::function<absl::Status(AuthRows&)> edit;
-  bool grants = false;
+  bool awaits_other_nodes = false;
   Instant deadline;
   absl::AnyInvocable<void(const absl::Status&)> done;
 };
@@ -74,18 +79,60 @@ void AuthService::Submit(std::function<absl::Status(AuthRows&)> edit, std::funct
     if (status.ok()) *response = report(rows);
     return status;
   };
-  change->grants = grants;
+  change->awaits_other_nodes = grants && cache_.enabled();
   change->deadline = executor_.Now() + WorkingTime(timeout);
   change->done = [response, done = std::move(done)](const absl::Status& status) mutable {
     if (!status.ok()) return done(status);
     done(std::move(*response));
   };
-  Attempt(change);
+  Enqueue(change);
+}
+
+void AuthService::ChangeRows(std::function<absl::Status(AuthRows&)> edit, Duration timeout,
+                             absl::AnyInvocable<void(const absl::Status&)> done) {
+  // Other nodes may serve etcd's API even if this one does not follow the policy.
+  Enqueue(std::make_shared<Change>(Change{.edit = std::move(edit),
+                                          .awaits_other_nodes = true,
+                                          .deadline = executor_.Now() + WorkingTime(timeout),
+                                          .done = std::move(done)}));
+}
+
+void AuthService::Enqueue(const std::shared_ptr<Change>& change) {
+  ReleasableMutexLock lock(mutex_);
+  const size_t ahead = queue_.size();
+  if (ahead < kMaxQueuedChanges) queue_.push_back(change);
+  lock.Unlock();
+  if (ahead >= kMaxQueuedChanges) {
+    change->done(
+        absl::ResourceExhaustedError("too many changes to users are waiting, so this one was not made; retry"));
+  } else if (ahead == 0) {
+    Attempt(change);
+  }
+}
+
+void AuthService::EndTurn(const std::shared_ptr<Change>& change, const absl::Status& committed) {
+  std::vector<std::shared_ptr<Change>> expired;
+  std::shared_ptr<Change> next;
+  {
+    const MutexLock lock(mutex_);
+    queue_.pop_front();
+    for (; !queue_.empty() && queue_.front()->deadline - executor_.Now() < kMinTimeForRetry; queue_.pop_front()) {
+      expired.push_back(queue_.front());
+    }
+    if (!queue_.empty()) next = queue_.front();
+  }
+  if (committed.ok()) {
+    AwaitEffect(change);
+  } else {
+    change->done(committed);
+  }
+  for (const std::shared_ptr<Change>& late : expired) late->done(OvertakenError());
+  if (next != nullptr) Attempt(next);
 }
 
 void AuthService::Attempt(const std::shared_ptr<Change>& change) {
   ReadRows(change->deadline - executor_.Now(), [this, change](const absl::StatusOr<AuthRows>& rows) {
-    if (!rows.ok()) return change->done(rows.status());
+    if (!rows.ok()) return EndTurn(change, rows.status());
     Commit(change, *rows);
   });
 }
@@ -93,14 +140,14 @@ void AuthService::Attempt(const std::shared_ptr<Change>& change) {
 void AuthService::Commit(const std::shared_ptr<Change>& change, const AuthRows& before) {
   const absl::Time now = executor_.WallTime();
   AuthRows after = before;
-  if (const absl::Status edited = change->edit(after); !edited.ok()) return change->done(edited);
+  if (const absl::Status edited = change->edit(after); !edited.ok()) return EndTurn(change, edited);
   auth::PruneExpiredTokens(after, now);
   absl::StatusOr<auth::RowChanges> changes = auth::ChangesBetween(before, after);
-  if (!changes.ok()) return change->done(changes.status());
+  if (!changes.ok()) return EndTurn(change, changes.status());
   // An earlier attempt with an unknown outcome may have made it just now.
-  if (changes->empty()) return AwaitEffect(change);
+  if (changes->empty()) return EndTurn(change, absl::OkStatus());
   absl::StatusOr<std::string> revision = random_(auth::kRevisionBytes);
-  if (!revision.ok()) return change->done(revision.status());
+  if (!revision.ok()) return EndTurn(change, revision.status());
 
   std::vector<SystemWrite> writes;
   writes.push_back({kAuthRevisionKey, *std::move(revision),
@@ -108,17 +155,17 @@ void AuthService::Commit(const std::shared_ptr<Change>& change, const AuthRows& 
   for (auto& [key, value] : *changes) writes.push_back({key, std::move(value)});
   rows_.Write(SystemKind::kAuth, std::move(writes), change->deadline - executor_.Now())
       .Then([this, change](const absl::StatusOr<bool>& written) {
-        if (!written.ok()) return change->done(WriteFailure(written.status()));
-        if (*written) return AwaitEffect(change);
+        if (!written.ok()) return EndTurn(change, WriteFailure(written.status()));
+        if (*written) return EndTurn(change, absl::OkStatus());
         if (change->deadline - executor_.Now() >= kMinTimeForRetry) return Attempt(change);
-        change->done(absl::UnavailableError("other changes kept coming first, so this one was not made; retry"));
+        EndTurn(change, OvertakenError());
       });
 }
 
 // The change is committed, so nothing here can make it fail.
 void AuthService::AwaitEffect(const std::shared_ptr<Change>& change) {
   const Instant now = executor_.Now();
-  const bool awaits_others = change->grants && cache_.enabled() && cluster_.Members().size() > 1;
+  const bool awaits_others = change->awaits_other_nodes && cluster_.Members().size() > 1;
   const Instant answer_at = awaits_others ? std::min(now + kPropagationTime, change->deadline) : now;
   cache_.Refresh(change->deadline - now, [this, change, answer_at] {
     if (executor_.Now() >= answer_at) return change->done(absl::OkStatus());

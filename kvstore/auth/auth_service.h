@@ -1,14 +1,17 @@
 // The logic of troupe.auth.v1.AuthService, below gRPC and behind the access check. A change reads all rows, applies a
-// function of auth_changes.h, and writes the difference if the revision is still the same.
+// function of auth_changes.h, and writes the difference if the revision is still the same. The changes of one node take
+// turns, because of any that read the same revision only one could be written.
 //
 // A change is in force on this node when it is answered. Where other nodes poll for it, a change that grants something
 // is answered a poll interval later, so that the caller can use the grant at any healthy node.
 #ifndef TROUPE_KVSTORE_AUTH_AUTH_SERVICE_H_
 #define TROUPE_KVSTORE_AUTH_AUTH_SERVICE_H_
 
+#include <deque>
 #include <functional>
 #include <memory>
 
+#include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "cluster/operators/done.h"
 #include "kvstore/auth/token.h"
@@ -42,6 +45,12 @@ class AuthService {
   void RevokeToken(const auth::v1::RevokeTokenRequest& request, Duration timeout,
                    Done<auth::v1::RevokeTokenResponse> done);
 
+  // These two serve etcd's Auth service, which has its own functions on the rows. `edit` runs again after each
+  // conflict. Its change is answered when all healthy nodes have had the time to load it.
+  void ChangeRows(std::function<absl::Status(AuthRows&)> edit, Duration timeout,
+                  absl::AnyInvocable<void(const absl::Status&)> done);
+  void ReadRows(Duration timeout, Done<AuthRows> done);
+
  private:
   struct Change;
 
@@ -49,10 +58,12 @@ class AuthService {
   template <typename Response>
   void Submit(std::function<absl::Status(AuthRows&)> edit, std::function<Response(const AuthRows&)> report, bool grants,
               Duration timeout, Done<Response> done);
+  void Enqueue(const std::shared_ptr<Change>& change);
+  // Ends the turn of the first change in the queue, which has been committed if the status is OK.
+  void EndTurn(const std::shared_ptr<Change>& change, const absl::Status& committed);
   void Attempt(const std::shared_ptr<Change>& change);
   void Commit(const std::shared_ptr<Change>& change, const AuthRows& before);
   void AwaitEffect(const std::shared_ptr<Change>& change);
-  void ReadRows(Duration timeout, Done<AuthRows> done);
 
   Cluster& cluster_;
   Executor& executor_;
@@ -60,6 +71,8 @@ class AuthService {
   SystemRows& rows_;
   PolicyCache& cache_;
   const RandomBytes random_;
+  Mutex mutex_;
+  std::deque<std::shared_ptr<Change>> queue_ TROUPE_GUARDED_BY(mutex_);  // only the first is in progress
 };
 
 }  // namespace troupe

@@ -20,8 +20,8 @@ class SystemRows;
 // Cluster and router must outlive it, and their executor must stop before it is destroyed.
 class NodeAuth {
  public:
-  // A node without TLS authenticates nobody, so it does not poll, and its policy stays empty.
-  NodeAuth(Cluster& cluster, Router& router, bool tls, RandomBytes random = SecureRandomBytes);
+  // A node that has no use for the policy does not poll, and its policy stays empty.
+  NodeAuth(Cluster& cluster, Router& router, PolicyUse use, RandomBytes random = SecureRandomBytes);
   ~NodeAuth();
 
   // To be called once, when the router can be used.

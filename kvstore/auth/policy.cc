@@ -36,10 +36,17 @@ bool Permissions::CanSubscribe(std::string_view pattern) const {
   return StartsWithAny(pattern.substr(0, wildcard), subscribe);
 }
 
-AuthPolicy::AuthPolicy(std::vector<AuthUser> users, const std::vector<HashedToken>& tokens) {
+bool EtcdRights::HasRole(std::string_view role) const { return std::ranges::find(roles, role) != roles.end(); }
+
+AuthPolicy::AuthPolicy(std::vector<AuthUser> users, const std::vector<HashedToken>& tokens, bool etcd_auth_enabled)
+    : etcd_auth_enabled_(etcd_auth_enabled) {
   for (AuthUser& user : users) {
     const auto shared = std::make_shared<const AuthUser>(std::move(user));
     users_[shared->name] = shared;
+    if (const std::optional<StoredPassword>& password = shared->etcd.password) {
+      tokens_[password->token_id] = {password->token_hash,
+                                     {.user = shared, .token_id = password->token_id, .from_password = true}};
+    }
   }
   AuthUser admin;
   admin.name = kAdminUser;

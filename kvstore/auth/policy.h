@@ -7,17 +7,21 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "kvstore/keyspace/key_range_set.h"
 
 namespace troupe {
 
 // Has all permissions, whatever is stored.
 inline constexpr char kAdminUser[] = "admin";
+// The role of etcd's API that allows a whole keyspace and the management of its users. It need not be stored.
+inline constexpr char kEtcdRootRole[] = "root";
 
 // As troupe.auth.v1.Permissions. `admin` implies all others.
 struct Permissions {
@@ -43,6 +47,23 @@ struct Permissions {
   bool CanHost(std::string_view type) const;
 };
 
+// As troupe.internal.v1.PasswordVerifier.
+struct StoredPassword {
+  std::string bcrypt_setting, token_key, token_id, token_hash;
+};
+
+// What etcd's Auth service has set for a user.
+struct EtcdRights {
+  bool HasRole(std::string_view role) const;
+
+  std::vector<std::string> roles = {};
+  bool limited = false;
+  // The ranges of all the roles. They count only while AuthUser::IsLimitedToRanges.
+  KeyRangeSet readable = {}, writable = {};
+  std::optional<StoredPassword> password = std::nullopt;
+  bool no_password = false;  // as etcd's option of that name
+};
+
 // A user with the permissions of all its roles.
 struct AuthUser {
   std::string name;
@@ -50,6 +71,12 @@ struct AuthUser {
   // What it reaches through etcd's API. Empty if it was given none.
   std::string keyspace = {};
   bool keyspace_read_only = false;
+  bool has_native_roles = false;
+  EtcdRights etcd = {};
+
+  bool IsKeyspaceRoot() const { return permissions.admin || etcd.HasRole(kEtcdRootRole); }
+  // Otherwise, a user with a keyspace reaches all its keys.
+  bool IsLimitedToRanges() const { return etcd.limited && !IsKeyspaceRoot(); }
 };
 
 struct TokenGrant {
@@ -57,6 +84,7 @@ struct TokenGrant {
   std::string token_id;
   absl::Time expires = absl::InfiniteFuture();
   absl::Duration lifetime = absl::InfiniteDuration();
+  bool from_password = false;  // such a token is valid only on etcd's port
 };
 
 // What is kept of a token.
@@ -70,8 +98,12 @@ struct HashedToken {
 
 class AuthPolicy {
  public:
-  // Adds kAdminUser. Ignores its tokens, and those of unknown users.
-  explicit AuthPolicy(std::vector<AuthUser> users = {}, const std::vector<HashedToken>& tokens = {});
+  // Adds kAdminUser, and the tokens of the users' passwords. Ignores kAdminUser's tokens, and those of unknown users.
+  explicit AuthPolicy(std::vector<AuthUser> users = {}, const std::vector<HashedToken>& tokens = {},
+                      bool etcd_auth_enabled = false);
+
+  // Whether etcd's AuthEnable is in force.
+  bool etcd_auth_enabled() const { return etcd_auth_enabled_; }
 
   // Null if there is no such user.
   std::shared_ptr<const AuthUser> FindUser(std::string_view name) const;
@@ -87,6 +119,7 @@ class AuthPolicy {
 
   std::map<std::string, std::shared_ptr<const AuthUser>, std::less<>> users_;
   std::map<std::string, KnownToken, std::less<>> tokens_;  // by id
+  bool etcd_auth_enabled_;
 };
 
 }  // namespace troupe

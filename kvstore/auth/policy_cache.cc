@@ -29,6 +29,8 @@ std::string RemedyForUnreadable(const std::string& key) {
   if (key.starts_with(kUserKeyPrefix) && IsUserName(name)) {
     return "run `troupe auth user remove " + UserArgument(name) + "`, or add the user again";
   }
+  if (key.starts_with(kRoleKeyPrefix) && IsEtcdRoleName(name))
+    return "run `troupe auth role remove " + UserArgument(name) + "`";
   if (IsAuthName(name)) {
     if (key.starts_with(kRoleKeyPrefix))
       return "run `troupe auth role remove " + name + "` once no user has it, or add the role again";
@@ -63,22 +65,22 @@ void ReportPolicySize(const std::vector<KeyRecord>& stored, Health& health) {
 
 }  // namespace
 
-PolicyCache::PolicyCache(Router& router, SystemRows& rows, Health& health, bool enabled)
+PolicyCache::PolicyCache(Router& router, SystemRows& rows, Health& health, PolicyUse use)
     : router_(router),
       executor_(router.executor()),
       rows_(rows),
       health_(health),
-      enabled_(enabled),
-      policy_(enabled ? nullptr : std::make_shared<const AuthPolicy>()) {}
+      use_(use),
+      policy_(use.any() ? nullptr : std::make_shared<const AuthPolicy>()) {}
 
 void PolicyCache::Start() {
-  if (enabled_) Tick();
+  if (enabled()) Tick();
 }
 
 absl::StatusOr<std::shared_ptr<const AuthPolicy>> PolicyCache::Current() const {
   const Instant now = executor_.Now();
   const MutexLock lock(mutex_);
-  if (!enabled_ || (confirmed_.number >= required_ && now < confirmed_.at + kMaxAge)) return policy_;
+  if (!enabled() || (confirmed_.number >= required_ && now < confirmed_.at + kMaxAge)) return policy_;
   // The caller is not authenticated yet, so the details, which name nodes, are only in the status.
   return absl::UnavailableError(
       policy_ == nullptr ? "this node has not loaded the users and roles yet; retry, or use another node"
@@ -86,8 +88,13 @@ absl::StatusOr<std::shared_ptr<const AuthPolicy>> PolicyCache::Current() const {
                            "not answer; retry, or use another node");
 }
 
+std::shared_ptr<const AuthPolicy> PolicyCache::Latest() const {
+  const MutexLock lock(mutex_);
+  return policy_;
+}
+
 void PolicyCache::Refresh(Duration timeout, absl::AnyInvocable<void()> done) {
-  if (!enabled_) return done();
+  if (!enabled()) return done();
   auto [confirmed, reply] = MakeFuture<void>(executor_, executor_.Now() + timeout);
   uint64_t number = 0;
   {
@@ -186,7 +193,10 @@ void PolicyCache::AnswerWaiters() {
 void PolicyCache::ReportIfStale() {
   const Instant now = executor_.Now();
   ReleasableMutexLock lock(mutex_);
-  const bool stale = first_poll_.has_value() && now - std::max(*first_poll_, confirmed_.at) > kReportStaleAfter;
+  // An etcd port without authentication goes on serving by an old policy.
+  const bool refuses_callers = use_.tls || policy_ == nullptr || policy_->etcd_auth_enabled();
+  const bool stale =
+      refuses_callers && first_poll_.has_value() && now - std::max(*first_poll_, confirmed_.at) > kReportStaleAfter;
   const absl::Status error = last_error_;
   lock.Unlock();
   if (!stale) {
@@ -194,7 +204,8 @@ void PolicyCache::ReportIfStale() {
     return;
   }
   health_.Report(now, kStaleSubject,
-                 {.summary = "the users and roles cannot be read, so only the admin certificate is accepted",
+                 {.summary = use_.tls ? "the users and roles cannot be read, so only the admin certificate is accepted"
+                                      : "the users and roles cannot be read, so etcd's port refuses all callers",
                   .remedy = "start the nodes that are down, or repair the network to them",
                   .details = std::string(error.message()),
                   .own = true});

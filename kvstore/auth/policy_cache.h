@@ -31,13 +31,14 @@ class PolicyCache final : public PolicySource {
   static constexpr Duration kPollInterval = absl::Milliseconds(500);
   static constexpr Duration kMaxAge = absl::Seconds(4);
 
-  // Unless it is `enabled`, it sends no request, and the policy is empty.
-  PolicyCache(Router& router, SystemRows& rows, Health& health, bool enabled);
+  // Without any use, it sends no request, and the policy is empty.
+  PolicyCache(Router& router, SystemRows& rows, Health& health, PolicyUse use);
 
   void Start();
-  bool enabled() const { return enabled_; }
+  bool enabled() const { return use_.any(); }
 
   absl::StatusOr<std::shared_ptr<const AuthPolicy>> Current() const override;
+  std::shared_ptr<const AuthPolicy> Latest() const override;
   // Calls back within `timeout`. From then on, Current() fails rather than miss a change that was made before this
   // call.
   void Refresh(Duration timeout, absl::AnyInvocable<void()> done);
@@ -67,7 +68,7 @@ class PolicyCache final : public PolicySource {
   Executor& executor_;
   SystemRows& rows_;
   Health& health_;
-  const bool enabled_;
+  const PolicyUse use_;
 
   mutable Mutex mutex_;
   std::shared_ptr<const AuthPolicy> policy_ TROUPE_GUARDED_BY(mutex_);  // null until the first load

@@ -27,7 +27,7 @@ class FixedPolicySource final : public PolicySource {
  public:
   void Set(AuthPolicy policy) {
     MutexLock lock(mutex_);
-    current_ = std::make_shared<const AuthPolicy>(std::move(policy));
+    current_ = latest_ = std::make_shared<const AuthPolicy>(std::move(policy));
   }
   void Fail(const absl::Status& status) {
     MutexLock lock(mutex_);
@@ -37,9 +37,14 @@ class FixedPolicySource final : public PolicySource {
     MutexLock lock(mutex_);
     return current_;
   }
+  std::shared_ptr<const AuthPolicy> Latest() const override {
+    MutexLock lock(mutex_);
+    return latest_;
+  }
 
  private:
   mutable Mutex mutex_;
+  std::shared_ptr<const AuthPolicy> latest_ TROUPE_GUARDED_BY(mutex_);  // null until Set
   absl::StatusOr<std::shared_ptr<const AuthPolicy>> current_ TROUPE_GUARDED_BY(mutex_) =
       std::make_shared<const AuthPolicy>();
 };

@@ -45,8 +45,11 @@ absl::StatusOr<std::string> SecureRandomBytes(size_t count) {
 
 std::string FormatToken(std::string_view random) {
   CHECK_EQ(random.size(), kTokenRandomBytes);
-  return absl::StrCat(std::string(kTokenPrefix), ToHex(random.substr(0, kTokenIdBytes)), "_",
-                      ToHex(random.substr(kTokenIdBytes)));
+  return FormatTokenWithId(ToHex(random.substr(0, kTokenIdBytes)), random.substr(kTokenIdBytes));
+}
+
+std::string FormatTokenWithId(const std::string& id, std::string_view secret) {
+  return absl::StrCat(std::string(kTokenPrefix), id, "_", ToHex(secret));
 }
 
 std::optional<std::string_view> TokenIdOf(std::string_view token) {

@@ -24,6 +24,8 @@ absl::StatusOr<std::string> SecureRandomBytes(size_t count);
 
 // `random` has kTokenRandomBytes.
 std::string FormatToken(std::string_view random);
+// `secret` has the bytes that follow the ID.
+std::string FormatTokenWithId(const std::string& id, std::string_view secret);
 // None if the token is malformed.
 std::optional<std::string_view> TokenIdOf(std::string_view token);
 bool IsTokenId(std::string_view id);

@@ -6,6 +6,7 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/validation.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
+#include "kvstore/etcd/owner/lease_permission.h"
 #include "kvstore/etcd/reply_assembly.h"
 #include "kvstore/etcd/snapshot_stream.h"
 #include "kvstore/etcd/watch_multiplexer.h"
@@ -34,9 +35,10 @@ struct EtcdService::Parts {
     };
   }
 
-  void AskOwner(const std::string& keyspace, EtcdWrite write, Duration timeout, Then<EtcdWriteResult> then) const {
+  void AskOwner(const KeyspaceCaller& caller, EtcdWrite write, Duration timeout, Then<EtcdWriteResult> then) const {
+    RestrictLeaseKeys(caller.lease_keys.get(), write);
     node.leader()
-        .Write(keyspace, std::move(write), timeout)
+        .Write(caller.keyspace, std::move(write), timeout)
         .Then([this, then = std::move(then)](absl::StatusOr<EtcdWriteResult> written) mutable {
           EtcdWriteResult none;
           EtcdWriteResult& result = written.ok() ? *written : none;
@@ -46,7 +48,7 @@ struct EtcdService::Parts {
   }
 
   // Commits a Put, DeleteRange or Txn, and then reads its ranges and previous values.
-  void Change(const std::string& keyspace, RequestOp request, Duration timeout, Then<ResponseOp> then) {
+  void Change(const KeyspaceCaller& caller, RequestOp request, Duration timeout, Then<ResponseOp> then) {
     request.DiscardUnknownFields();
     EtcdWrite write;
     write.set_max_reply_bytes(node.max_reply_bytes());
@@ -54,7 +56,7 @@ struct EtcdService::Parts {
     if (request.has_request_delete_range()) *write.mutable_delete_range() = request.request_delete_range();
     if (request.has_request_txn()) *write.mutable_txn() = request.request_txn();
     const Instant deadline = node.executor().Now() + timeout;
-    auto read = [this, keyspace, deadline, request = std::move(request), then = std::move(then)](
+    auto read = [this, keyspace = caller.keyspace, deadline, request = std::move(request), then = std::move(then)](
                     const absl::Status& status, EtcdWriteResult& result, ResponseHeader& header) mutable {
       auto response = std::make_unique<ResponseOp>();
       WriteReply reply(result);
@@ -68,7 +70,7 @@ struct EtcdService::Parts {
       };
       Assemble(keyspace, deadline, std::move(finish))->ReadParts(std::move(reply.parts()));
     };
-    AskOwner(keyspace, std::move(write), timeout, std::move(read));
+    AskOwner(caller, std::move(write), timeout, std::move(read));
   }
 
   std::shared_ptr<ReplyAssembly> Assemble(const std::string& keyspace, Instant deadline,
@@ -111,41 +113,41 @@ void EtcdService::Range(const std::string& keyspace, etcdserverpb::RangeRequest 
       ->ReadParts(std::move(parts), std::move(keep));
 }
 
-void EtcdService::Put(const std::string& keyspace, etcdserverpb::PutRequest request, Duration timeout,
+void EtcdService::Put(const KeyspaceCaller& caller, etcdserverpb::PutRequest request, Duration timeout,
                       Done<etcdserverpb::PutResponse> done) {
   if (const absl::Status valid = Validate(request); !valid.ok()) return done(valid);
   RequestOp operation;
   operation.mutable_request_put()->Swap(&request);
   const auto fill = [](ResponseOp& result, auto& response) { response.Swap(result.mutable_response_put()); };
-  parts_->Change(keyspace, std::move(operation), timeout, Parts::Answering(std::move(done), fill));
+  parts_->Change(caller, std::move(operation), timeout, Parts::Answering(std::move(done), fill));
 }
 
-void EtcdService::DeleteRange(const std::string& keyspace, etcdserverpb::DeleteRangeRequest request, Duration timeout,
+void EtcdService::DeleteRange(const KeyspaceCaller& caller, etcdserverpb::DeleteRangeRequest request, Duration timeout,
                               Done<etcdserverpb::DeleteRangeResponse> done) {
   if (const absl::Status valid = Validate(request); !valid.ok()) return done(valid);
   RequestOp operation;
   operation.mutable_request_delete_range()->Swap(&request);
   const auto fill = [](ResponseOp& result, auto& response) { response.Swap(result.mutable_response_delete_range()); };
-  parts_->Change(keyspace, std::move(operation), timeout, Parts::Answering(std::move(done), fill));
+  parts_->Change(caller, std::move(operation), timeout, Parts::Answering(std::move(done), fill));
 }
 
-void EtcdService::Txn(const std::string& keyspace, etcdserverpb::TxnRequest request, Duration timeout,
+void EtcdService::Txn(const KeyspaceCaller& caller, etcdserverpb::TxnRequest request, Duration timeout,
                       Done<etcdserverpb::TxnResponse> done) {
   if (const absl::Status valid = Validate(request); !valid.ok()) return done(valid);
   RequestOp operation;
   operation.mutable_request_txn()->Swap(&request);
   const auto fill = [](ResponseOp& result, auto& response) { response.Swap(result.mutable_response_txn()); };
-  parts_->Change(keyspace, std::move(operation), timeout, Parts::Answering(std::move(done), fill));
+  parts_->Change(caller, std::move(operation), timeout, Parts::Answering(std::move(done), fill));
 }
 
-void EtcdService::Compact(const std::string& keyspace, etcdserverpb::CompactionRequest request, Duration timeout,
+void EtcdService::Compact(const KeyspaceCaller& caller, etcdserverpb::CompactionRequest request, Duration timeout,
                           Done<etcdserverpb::CompactionResponse> done) {
   EtcdWrite write;
   write.set_compact(request.revision());
-  parts_->AskOwner(keyspace, std::move(write), timeout, Parts::Answering(std::move(done), [](auto&, auto&) {}));
+  parts_->AskOwner(caller, std::move(write), timeout, Parts::Answering(std::move(done), [](auto&, auto&) {}));
 }
 
-void EtcdService::LeaseGrant(const std::string& keyspace, etcdserverpb::LeaseGrantRequest request, Duration timeout,
+void EtcdService::LeaseGrant(const KeyspaceCaller& caller, etcdserverpb::LeaseGrantRequest request, Duration timeout,
                              Done<etcdserverpb::LeaseGrantResponse> done) {
   EtcdWrite write;
   write.mutable_grant()->set_id(request.id());
@@ -154,17 +156,17 @@ void EtcdService::LeaseGrant(const std::string& keyspace, etcdserverpb::LeaseGra
     response.set_id(result.lease());
     response.set_ttl(result.ttl());
   };
-  parts_->AskOwner(keyspace, std::move(write), timeout, Parts::Answering(std::move(done), fill));
+  parts_->AskOwner(caller, std::move(write), timeout, Parts::Answering(std::move(done), fill));
 }
 
-void EtcdService::LeaseRevoke(const std::string& keyspace, etcdserverpb::LeaseRevokeRequest request, Duration timeout,
+void EtcdService::LeaseRevoke(const KeyspaceCaller& caller, etcdserverpb::LeaseRevokeRequest request, Duration timeout,
                               Done<etcdserverpb::LeaseRevokeResponse> done) {
   EtcdWrite write;
   write.set_revoke(request.id());
-  parts_->AskOwner(keyspace, std::move(write), timeout, Parts::Answering(std::move(done), [](auto&, auto&) {}));
+  parts_->AskOwner(caller, std::move(write), timeout, Parts::Answering(std::move(done), [](auto&, auto&) {}));
 }
 
-void EtcdService::LeaseKeepAlive(const std::string& keyspace, etcdserverpb::LeaseKeepAliveRequest request,
+void EtcdService::LeaseKeepAlive(const KeyspaceCaller& caller, etcdserverpb::LeaseKeepAliveRequest request,
                                  Duration timeout, Done<etcdserverpb::LeaseKeepAliveResponse> done) {
   EtcdWrite write;
   write.set_renew(request.id());
@@ -172,10 +174,10 @@ void EtcdService::LeaseKeepAlive(const std::string& keyspace, etcdserverpb::Leas
     response.set_id(id);
     response.set_ttl(result.ttl());
   };
-  parts_->AskOwner(keyspace, std::move(write), timeout, Parts::Answering(std::move(done), fill));
+  parts_->AskOwner(caller, std::move(write), timeout, Parts::Answering(std::move(done), fill));
 }
 
-void EtcdService::LeaseTimeToLive(const std::string& keyspace, etcdserverpb::LeaseTimeToLiveRequest request,
+void EtcdService::LeaseTimeToLive(const KeyspaceCaller& caller, etcdserverpb::LeaseTimeToLiveRequest request,
                                   Duration timeout, Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
   auto response = std::make_unique<etcdserverpb::LeaseTimeToLiveResponse>();
   etcdserverpb::LeaseTimeToLiveResponse& into = *response;
@@ -184,22 +186,24 @@ void EtcdService::LeaseTimeToLive(const std::string& keyspace, etcdserverpb::Lea
     status.ok() ? done(std::move(*response)) : done(status);
   };
   const Instant deadline = parts_->node.executor().Now() + timeout;
-  parts_->Assemble(keyspace, deadline, std::move(finish))->ReadLease(request.keys(), into);
+  parts_->Assemble(caller.keyspace, deadline, std::move(finish))
+      ->ReadLease(request.keys(), caller.lease_keys.get(), into);
 }
 
-void EtcdService::LeaseLeases(const std::string& keyspace, etcdserverpb::LeaseLeasesRequest, Duration timeout,
+void EtcdService::LeaseLeases(const KeyspaceCaller& caller, etcdserverpb::LeaseLeasesRequest, Duration timeout,
                               Done<etcdserverpb::LeaseLeasesResponse> done) {
   EtcdWrite write;
   write.set_list_leases(true);
   const auto fill = [](const EtcdWriteResult& result, auto& response) {
     for (const int64_t lease : result.leases()) response.add_leases()->set_id(lease);
   };
-  parts_->AskOwner(keyspace, std::move(write), timeout, Parts::Answering(std::move(done), fill));
+  parts_->AskOwner(caller, std::move(write), timeout, Parts::Answering(std::move(done), fill));
 }
 
-void EtcdService::Status(const std::string& keyspace, etcdserverpb::StatusRequest, Duration timeout,
+void EtcdService::Status(const KeyspaceCaller& caller, etcdserverpb::StatusRequest, Duration timeout,
                          Done<etcdserverpb::StatusResponse> done) {
-  auto answer = [this, keyspace, done = std::move(done)](const absl::StatusOr<EtcdRangePage>& page) mutable {
+  auto answer = [this, keyspace = caller.keyspace,
+                 done = std::move(done)](const absl::StatusOr<EtcdRangePage>& page) mutable {
     if (!page.ok()) return done(page.status());
     const ServingNode& node = parts_->node;
     const EtcdHead& head = page->head();
@@ -214,7 +218,7 @@ void EtcdService::Status(const std::string& keyspace, etcdserverpb::StatusReques
     response.set_raftappliedindex(head.revision());
     done(std::move(response));
   };
-  parts_->node.leader().ReadRange(keyspace, {}, timeout).Then(std::move(answer));
+  parts_->node.leader().ReadRange(caller.keyspace, {}, timeout).Then(std::move(answer));
 }
 
 ResponseHeader EtcdService::LocalHeader(const std::string& keyspace) const {
@@ -226,9 +230,10 @@ ResponseHeader EtcdService::LocalHeader(const std::string& keyspace) const {
 
 std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> EtcdService::Watch(const std::string& keyspace,
                                                                               bool require_leader,
-                                                                              std::shared_ptr<ClientSink> sink) {
+                                                                              std::shared_ptr<ClientSink> sink,
+                                                                              WatchPermission may_watch) {
   parts_->watches.strand->Start(parts_->system);
-  return WatchMultiplexer::Open(parts_->watches, keyspace, require_leader, std::move(sink));
+  return WatchMultiplexer::Open(parts_->watches, keyspace, require_leader, std::move(sink), std::move(may_watch));
 }
 
 std::shared_ptr<void> EtcdService::Snapshot(const std::string& keyspace, std::shared_ptr<ClientSink> sink) {

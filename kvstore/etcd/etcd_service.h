@@ -9,8 +9,10 @@
 #define TROUPE_KVSTORE_ETCD_ETCD_SERVICE_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "actor/base/random.h"
@@ -18,6 +20,7 @@
 #include "cluster/operators/done.h"
 #include "cluster/streams/client_stream.h"
 #include "kvstore/etcd/snapshot_progress.h"
+#include "kvstore/keyspace/key_range_set.h"
 #include "troupe/etcd/v3/etcd.pb.h"
 
 namespace troupe {
@@ -30,6 +33,21 @@ struct Disk;
 namespace etcd {
 
 class KeyspaceHost;
+
+// Whose request it is. The service checks only the keys of leases, which the caller's own checks cannot know.
+struct KeyspaceCaller {
+  // A keyspace's name stands for a caller that may use all its leases.
+  KeyspaceCaller(std::string name, std::shared_ptr<const KeyRangeSet> permitted = nullptr)  // NOLINT: implicit
+      : keyspace(std::move(name)), lease_keys(std::move(permitted)) {}
+  KeyspaceCaller(const char* name) : keyspace(name) {}  // NOLINT: implicit
+
+  std::string keyspace;
+  // Unless it is null, a request that uses a lease with any other key is denied.
+  std::shared_ptr<const KeyRangeSet> lease_keys;
+};
+
+// Says whether the stream's caller may read a range. It is called within Receive, for each new watch.
+using WatchPermission = std::function<bool(const KeyBounds&)>;
 
 // What this node serves now, over all keyspaces.
 struct EtcdCounters {
@@ -56,38 +74,39 @@ class EtcdService {
   // large ranges then wait instead of overflowing the transport. It may be null.
   void Range(const std::string& keyspace, etcdserverpb::RangeRequest request, Duration timeout,
              absl::AnyInvocable<void(std::shared_ptr<void>)> keep, Done<etcdserverpb::RangeResponse> done);
-  void Put(const std::string& keyspace, etcdserverpb::PutRequest request, Duration timeout,
+  void Put(const KeyspaceCaller& caller, etcdserverpb::PutRequest request, Duration timeout,
            Done<etcdserverpb::PutResponse> done);
-  void DeleteRange(const std::string& keyspace, etcdserverpb::DeleteRangeRequest request, Duration timeout,
+  void DeleteRange(const KeyspaceCaller& caller, etcdserverpb::DeleteRangeRequest request, Duration timeout,
                    Done<etcdserverpb::DeleteRangeResponse> done);
-  void Txn(const std::string& keyspace, etcdserverpb::TxnRequest request, Duration timeout,
+  void Txn(const KeyspaceCaller& caller, etcdserverpb::TxnRequest request, Duration timeout,
            Done<etcdserverpb::TxnResponse> done);
-  void Compact(const std::string& keyspace, etcdserverpb::CompactionRequest request, Duration timeout,
+  void Compact(const KeyspaceCaller& caller, etcdserverpb::CompactionRequest request, Duration timeout,
                Done<etcdserverpb::CompactionResponse> done);
 
-  void LeaseGrant(const std::string& keyspace, etcdserverpb::LeaseGrantRequest request, Duration timeout,
+  void LeaseGrant(const KeyspaceCaller& caller, etcdserverpb::LeaseGrantRequest request, Duration timeout,
                   Done<etcdserverpb::LeaseGrantResponse> done);
-  void LeaseRevoke(const std::string& keyspace, etcdserverpb::LeaseRevokeRequest request, Duration timeout,
+  void LeaseRevoke(const KeyspaceCaller& caller, etcdserverpb::LeaseRevokeRequest request, Duration timeout,
                    Done<etcdserverpb::LeaseRevokeResponse> done);
   // One message of the stream.
-  void LeaseKeepAlive(const std::string& keyspace, etcdserverpb::LeaseKeepAliveRequest request, Duration timeout,
+  void LeaseKeepAlive(const KeyspaceCaller& caller, etcdserverpb::LeaseKeepAliveRequest request, Duration timeout,
                       Done<etcdserverpb::LeaseKeepAliveResponse> done);
-  void LeaseTimeToLive(const std::string& keyspace, etcdserverpb::LeaseTimeToLiveRequest request, Duration timeout,
+  void LeaseTimeToLive(const KeyspaceCaller& caller, etcdserverpb::LeaseTimeToLiveRequest request, Duration timeout,
                        Done<etcdserverpb::LeaseTimeToLiveResponse> done);
-  void LeaseLeases(const std::string& keyspace, etcdserverpb::LeaseLeasesRequest request, Duration timeout,
+  void LeaseLeases(const KeyspaceCaller& caller, etcdserverpb::LeaseLeasesRequest request, Duration timeout,
                    Done<etcdserverpb::LeaseLeasesResponse> done);
 
   // A linearizable read of the header, sizes, quota, term and indexes. `leader` is the number of the node that leads
   // the shard. The versions are left empty.
-  void Status(const std::string& keyspace, etcdserverpb::StatusRequest request, Duration timeout,
+  void Status(const KeyspaceCaller& caller, etcdserverpb::StatusRequest request, Duration timeout,
               Done<etcdserverpb::StatusResponse> done);
   // Needs no quorum. It has no revision or term.
   etcdserverpb::ResponseHeader LocalHeader(const std::string& keyspace) const;
 
   // Opens a stream, which sends serialized WatchResponses until the session is destroyed, also after a half-close. With
-  // `require_leader`, it ends with "no leader" after 5 s without one.
+  // `require_leader`, it ends with "no leader" after 5 s without one. A watch that is not permitted is cancelled.
   std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> Watch(const std::string& keyspace, bool require_leader,
-                                                                   std::shared_ptr<ClientSink> sink);
+                                                                   std::shared_ptr<ClientSink> sink,
+                                                                   WatchPermission may_watch = nullptr);
 
   // Sends the keyspace as serialized SnapshotResponses, and finishes the sink. Releasing the result cancels that.
   std::shared_ptr<void> Snapshot(const std::string& keyspace, std::shared_ptr<ClientSink> sink);

@@ -112,7 +112,8 @@ class EtcdServiceTest : public LoneStoreFixture {
   }
 
   template <typename Request, typename Response>
-  absl::StatusOr<Response> Call(void (EtcdService::*method)(const std::string&, Request, Duration, Done<Response>),
+  absl::StatusOr<Response> Call(void (EtcdService::*method)(const etcd::KeyspaceCaller&, Request, Duration,
+                                                            Done<Response>),
                                 const std::string& request) {
     std::optional<absl::StatusOr<Response>> result;
     (service_.*method)(kDefaultKeyspace, Parsed<Request>(request), absl::Seconds(5),

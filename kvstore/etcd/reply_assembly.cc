@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
+#include "kvstore/etcd/owner/lease_permission.h"
 
 namespace troupe::etcd {
 namespace {
@@ -108,10 +109,12 @@ void ReplyAssembly::AddPage() {
   wants_items || used_bytes_ >= allowance_.bytes ? ReserveFor(&ReplyAssembly::ReadPage) : ReadPage();
 }
 
-void ReplyAssembly::ReadLease(bool with_keys, etcdserverpb::LeaseTimeToLiveResponse& into) {
+void ReplyAssembly::ReadLease(bool with_keys, const KeyRangeSet* permitted_keys,
+                              etcdserverpb::LeaseTimeToLiveResponse& into) {
   lease_ = &into;
   lease_query_.mutable_time_to_live()->set_lease(into.id());
   lease_query_.mutable_time_to_live()->set_keys(with_keys);
+  RestrictLeaseKeys(permitted_keys, lease_query_);
   with_keys ? ReserveFor(&ReplyAssembly::ReadLeasePage) : ReadLeasePage();
 }
 

@@ -18,6 +18,7 @@
 #include "kvstore/etcd/range_assembly.h"
 #include "kvstore/etcd/reply_memory.h"
 #include "kvstore/etcd/serving_node.h"
+#include "kvstore/keyspace/key_range_set.h"
 
 namespace troupe::etcd {
 
@@ -50,7 +51,7 @@ class ReplyAssembly : public std::enable_shared_from_this<ReplyAssembly> {
 
   void ReadParts(std::vector<ReplyPart> parts, Keep keep = nullptr);
   // The response has the lease's ID.
-  void ReadLease(bool with_keys, etcdserverpb::LeaseTimeToLiveResponse& into);
+  void ReadLease(bool with_keys, const KeyRangeSet* permitted_keys, etcdserverpb::LeaseTimeToLiveResponse& into);
 
  private:
   struct OpenPart {

@@ -22,13 +22,31 @@ constexpr size_t kBytesOfWatch = 768;
 constexpr size_t kCopiesOfWatchedKey = 4;
 
 constexpr EtcdError kWatcherStalled{absl::StatusCode::kUnavailable, "the client reads its watch stream too slowly"};
+// etcd puts its error into the cancel reason as Go prints it, and Go's client compares that text.
+constexpr char kWatchDeniedReason[] = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+
+// A watch of the empty key is one of the smallest key.
+KeyBounds WatchedKeys(const etcdserverpb::WatchCreateRequest& request) {
+  return BoundsOfRange(request.key().empty() ? std::string(1, '\0') : request.key(), request.range_end());
+}
+
+// The revision in the header of a response with these events. As in etcd, a watch that has caught up gets the revision
+// of its creation. But clients resume from the header, so it stays below any event that is still to be sent.
+int64_t HeaderRevision(const EventCursor& cursor, const EventWindow::Selection& selection) {
+  const int64_t complete_through = selection.next - 1;
+  return std::max(selection.last_event, std::min(cursor.created_revision, complete_through));
+}
 
 }  // namespace
 
 class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::WatchRequest> {
  public:
-  Session(WatchContext& context, const std::string& keyspace, std::shared_ptr<WatchMultiplexer> stream)
-      : strand_(context.strand), shared_memory_(context.requests), stream_(std::move(stream)) {
+  Session(WatchContext& context, const std::string& keyspace, std::shared_ptr<WatchMultiplexer> stream,
+          WatchPermission may_watch)
+      : strand_(context.strand),
+        shared_memory_(context.requests),
+        may_watch_(std::move(may_watch)),
+        stream_(std::move(stream)) {
     strand_->Post([stream = stream_, keyspace] {
       ++stream->context_.streams;
       stream->feed_ = &KeyspaceFeed::Join(stream->context_, keyspace, stream);
@@ -53,9 +71,11 @@ class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::Watch
     if (memory == nullptr && bytes <= kOwnRequestBytes) memory = own_memory_.TryReserve(bytes);
     refused_ = memory == nullptr;
     if (refused_) return strand_->Post([stream = stream_] { stream->Finish(kTooManyRequests()); });
-    strand_->Post([stream = stream_, request = std::move(request), memory = std::move(memory)]() mutable {
+    const bool denied =
+        request.has_create_request() && may_watch_ != nullptr && !may_watch_(WatchedKeys(request.create_request()));
+    strand_->Post([stream = stream_, request = std::move(request), memory = std::move(memory), denied]() mutable {
       if (stream->stopped_) return;
-      stream->requests_.push_back({std::move(request), std::move(memory), stream->feed_->Synchronize()});
+      stream->requests_.push_back({std::move(request), std::move(memory), stream->feed_->Synchronize(), denied});
       stream->feed_->Notify(*stream);
     });
   }
@@ -66,6 +86,7 @@ class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::Watch
   const std::shared_ptr<WatchStrand> strand_;
   const ReadBudget shared_memory_;
   const ReadBudget own_memory_{kOwnRequestBytes};
+  const WatchPermission may_watch_;
   std::shared_ptr<WatchMultiplexer> stream_;
   bool refused_ = false;
 };
@@ -73,9 +94,10 @@ class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::Watch
 std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> WatchMultiplexer::Open(WatchContext& context,
                                                                                   const std::string& keyspace,
                                                                                   bool require_leader,
-                                                                                  std::shared_ptr<ClientSink> sink) {
+                                                                                  std::shared_ptr<ClientSink> sink,
+                                                                                  WatchPermission may_watch) {
   auto stream = std::make_shared<WatchMultiplexer>(context, require_leader, std::move(sink));
-  return std::make_unique<Session>(context, keyspace, std::move(stream));
+  return std::make_unique<Session>(context, keyspace, std::move(stream), std::move(may_watch));
 }
 
 WatchMultiplexer::WatchMultiplexer(WatchContext& context, bool require_leader, std::shared_ptr<ClientSink> sink)
@@ -86,7 +108,7 @@ WatchMultiplexer::WatchMultiplexer(WatchContext& context, bool require_leader, s
 
 void WatchMultiplexer::Answer(Request& request) {
   if (request.message.has_create_request()) {
-    Create(std::move(*request.message.mutable_create_request()));
+    Create(std::move(*request.message.mutable_create_request()), request.denied);
   } else if (request.message.has_cancel_request()) {
     Cancel(request.message.cancel_request().watch_id());
   } else if (request.message.has_progress_request()) {
@@ -94,12 +116,11 @@ void WatchMultiplexer::Answer(Request& request) {
   }
 }
 
-void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request) {
+void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, bool denied) {
   if (request.key().empty()) request.set_key(std::string(1, '\0'));
   const int64_t start = request.start_revision(), now = feed_->revision();
-  EventFilter filter{.keys = BoundsOfRange(request.key(), request.range_end()),
-                     .prev_kv = request.prev_kv(),
-                     .compacted = std::min(feed_->compacted(), now)};
+  EventFilter filter{
+      .keys = WatchedKeys(request), .prev_kv = request.prev_kv(), .compacted = std::min(feed_->compacted(), now)};
   for (const int excluded : request.filters()) {
     if (excluded == etcdserverpb::WatchCreateRequest::NOPUT) filter.puts = false;
     if (excluded == etcdserverpb::WatchCreateRequest::NODELETE) filter.deletes = false;
@@ -111,6 +132,8 @@ void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request) {
   response.set_created(true);
   if (start < 0) {
     response.set_cancel_reason(std::string(kCompacted().message()));
+  } else if (denied) {
+    response.set_cancel_reason(kWatchDeniedReason);
   } else if (!filter.keys.EndsAfter(filter.keys.begin)) {
     response.set_cancel_reason("mvcc: watcher range is empty");
   } else if (id != 0 && cursors_.contains(id)) {
@@ -297,8 +320,7 @@ bool WatchMultiplexer::SendRecent(EventCursor& cursor) {
     if (!output_.Reserve(selection.bytes)) continue;
     MoveCursor(cursor, selection.next, selection.events.size());
     if (selection.events.empty()) return true;
-    output_.Send(Response(cursor.id, std::max(selection.last_event, cursor.created_revision)), selection,
-                 cursor.request.fragment());
+    output_.Send(Response(cursor.id, HeaderRevision(cursor, selection)), selection, cursor.request.fragment());
     return true;
   }
   return false;
@@ -418,7 +440,7 @@ std::vector<std::string> WatchMultiplexer::SerializeRun(const EventWindow& event
     next = selection.next;
     if (selection.events.empty()) break;
     run_.events += selection.events.size();
-    run_.response.mutable_header()->set_revision(std::max(selection.last_event, cursor.created_revision));
+    run_.response.mutable_header()->set_revision(HeaderRevision(cursor, selection));
     SerializeWatchResponse(run_.response, selection, cursor.request.fragment(), messages);
   }
   run_.through = next - 1;

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "kvstore/etcd/etcd_service.h"
 #include "kvstore/etcd/keyspace_feed.h"
 #include "kvstore/etcd/watch_delivery.h"
 #include "kvstore/etcd/watch_output.h"
@@ -23,7 +24,8 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   static std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> Open(WatchContext& context,
                                                                          const std::string& keyspace,
                                                                          bool require_leader,
-                                                                         std::shared_ptr<ClientSink> sink);
+                                                                         std::shared_ptr<ClientSink> sink,
+                                                                         WatchPermission may_watch);
   WatchMultiplexer(WatchContext& context, bool require_leader, std::shared_ptr<ClientSink> sink);
 
   uint64_t id() const { return id_; }
@@ -44,6 +46,8 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
     etcdserverpb::WatchRequest message;
     ReadReservation memory;
     uint64_t ticket;
+    // A denied watch waits for its turn too, because clients match the responses to their requests by order.
+    bool denied;
   };
   // Gets a cursor the memory for its next revision, and the events too unless the feed has them.
   struct Fetch {
@@ -60,7 +64,7 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   };
 
   void Answer(Request& request);
-  void Create(etcdserverpb::WatchCreateRequest request);
+  void Create(etcdserverpb::WatchCreateRequest request, bool denied);
   void Cancel(int64_t id);
   void Retire(EventCursor& cursor);
   void Stop();

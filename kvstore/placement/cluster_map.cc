@@ -185,7 +185,7 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
     if (node.state() > static_cast<uint32_t>(ClusterMap::NodeState::kRemoved)) return damaged;
     map.nodes.push_back({node.number(), node.id(), node.name(), raft::ReplicaId(node.displaced()), node.zone(),
                          !node.storage_off(), static_cast<ClusterMap::NodeState>(node.state()),
- EtcdAddresses{node.etcd_client_address(), node.etcd_peer_address()}});
+                         EtcdAddresses{node.etcd_client_address(), node.etcd_peer_address()}});
   }
   for (const auto& group : row.groups()) {
     if (group.shard() > kMapShard || group.copies().empty()) return damaged;

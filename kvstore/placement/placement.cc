@@ -87,7 +87,7 @@ struct WireFormat<NodeProfile> {
                        .supported_version = proto.supported_version(),
                        .directory_format = proto.directory_format(),
                        .space = DecodeNodeSpace(proto.space()),
-.etcd = {proto.etcd_client_address(), proto.etcd_peer_address()}};
+                       .etcd = {proto.etcd_client_address(), proto.etcd_peer_address()}};
   }
 };
 

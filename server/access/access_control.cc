@@ -102,8 +102,17 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
     case AccessKind::kReadKeyspace:
       if (permissions.admin || !principal.user->keyspace.empty()) return absl::OkStatus();
       return Lacks(principal, "has no keyspace");
+    case AccessKind::kWholeKeyspace:
+      if (!principal.user->IsLimitedToRanges()) return absl::OkStatus();
+      return absl::PermissionDeniedError(
+          absl::StrCat("user ", principal.user->name, " is limited to the ranges of its etcd roles"));
+    case AccessKind::kKeyspaceRoot:
+      if (principal.user->IsKeyspaceRoot()) return absl::OkStatus();
+      return absl::PermissionDeniedError(absl::StrCat("user ", principal.user->name, " lacks etcd's role root"));
     case AccessKind::kBrowseKeyspace: {
-      const bool granted = !access.target.empty() && access.target == principal.user->keyspace;
+      // The console's listings do not stay within ranges.
+      const bool granted =
+          !access.target.empty() && access.target == principal.user->keyspace && !principal.user->IsLimitedToRanges();
       // An administrator can read every keyspace in a backup anyway.
       return granted || permissions.admin ? absl::OkStatus() : denied("may not read the keyspace ");
     }
@@ -112,6 +121,12 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
 }
 
 }  // namespace
+
+Principal UnidentifiedCaller(const RemotePeer& peer) { return {.user = Nobody(), .address = peer.address}; }
+
+Principal TrustedAnonymousCaller(const RemotePeer& peer) {
+  return {.user = TrustedAnonymous(), .address = peer.address};
+}
 
 auth::v1::WhoAmIResponse DescribePrincipal(const Principal& principal, TlsMode mode) {
   auth::v1::WhoAmIResponse response;
@@ -152,7 +167,7 @@ AccessControl::AccessControl(TlsMode mode, AuditLog::Sink audit, std::function<a
 absl::StatusOr<Principal> AccessControl::Admit(const GuardedOperation& operation, const RemotePeer& peer,
                                                std::string_view token) {
   const Who who = operation.rule.who;
-  Principal principal{.user = Nobody(), .address = peer.address};
+  Principal principal = UnidentifiedCaller(peer);
   if (who == Who::kAnyone) return principal;
   absl::Status status = who == Who::kNode ? AuthenticateNode(peer) : Authenticate(peer, token, principal);
   if (status.ok()) status = CheckRole(principal, who);
@@ -167,19 +182,11 @@ absl::Status AccessControl::Check(const Principal& principal, std::string_view o
   return status;
 }
 
-absl::Status AccessControl::CheckLogin(std::string_view operation, const RemotePeer& peer, std::string_view user,
-                                       std::string_view token) {
-  Principal principal{.user = Nobody(), .address = peer.address};
-  absl::Status status = peer.tls
-                            ? AuthenticateToken(token, principal)
-                            : absl::UnauthenticatedError("a password or token requires TLS; use an https:// endpoint");
-  if (status.ok() && principal.user->name != user) status = absl::UnauthenticatedError("the token is another user's");
-  if (absl::IsUnauthenticated(status)) RecordDenial(principal, operation, status);
-  return status;
-}
-
 absl::Status AccessControl::Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal) {
-  if (peer.tls && !token.empty()) return AuthenticateToken(token, principal);
+  // Without the nodes' TLS, a connection has TLS only through --http-tls-cert, which authenticates nobody.
+  if (peer.tls && !token.empty() && mode_ != TlsMode::kOff) {
+    return AuthenticateToken(token, PasswordTokens::kRefused, principal);
+  }
   if (peer.certificate.has_value()) return AuthenticateCertificate(*peer.certificate, principal);
   if (mode_ != TlsMode::kRequired) {
     principal.user = TrustedAnonymous();
@@ -189,7 +196,8 @@ absl::Status AccessControl::Authenticate(const RemotePeer& peer, std::string_vie
                                              : "this node requires TLS, and the connection is plaintext");
 }
 
-absl::Status AccessControl::AuthenticateToken(std::string_view token, Principal& principal) {
+absl::Status AccessControl::AuthenticateToken(std::string_view token, PasswordTokens password_tokens,
+                                              Principal& principal) {
   const absl::StatusOr<std::shared_ptr<const AuthPolicy>> policy = Policy();
   if (!policy.ok()) return policy.status();
   absl::StatusOr<TokenGrant> grant = (*policy)->FindToken(token);
@@ -197,6 +205,10 @@ absl::Status AccessControl::AuthenticateToken(std::string_view token, Principal&
   principal.user = std::move(grant->user);
   principal.proof = Principal::Proof::kToken;
   principal.token_id = std::move(grant->token_id);
+  if (grant->from_password && password_tokens == PasswordTokens::kRefused) {
+    return absl::UnauthenticatedError(
+        "the token of a password is valid only on etcd's port; `troupe auth token create` makes one for this port");
+  }
   const absl::Time now = now_();
   if (now >= grant->expires) {
     return absl::UnauthenticatedError(

@@ -40,6 +40,10 @@ struct Principal {
   std::string visible_lease_owner() const { return user->permissions.admin ? "" : user->name; }
 };
 
+// A caller before it has been identified, and one that needs no credentials because the port is open.
+Principal UnidentifiedCaller(const RemotePeer& peer);
+Principal TrustedAnonymousCaller(const RemotePeer& peer);
+
 // What a caller is told about itself.
 auth::v1::WhoAmIResponse DescribePrincipal(const Principal& principal, TlsMode mode);
 
@@ -58,9 +62,11 @@ enum class AccessKind {
   kPool,
   kHost,
   kManage,  // an actor, or "TYPE:" for all of a type
-  // These two have no target, since a user reaches only one keyspace.
+  // These four have no target, since a user reaches only one keyspace. The first two leave its ranges to be checked.
   kReadKeyspace,
   kWriteKeyspace,
+  kWholeKeyspace,  // the user is not limited to ranges
+  kKeyspaceRoot,
   kBrowseKeyspace,  // a read over HTTP, which names its keyspace
 };
 
@@ -84,25 +90,25 @@ class AccessControl {
   // Authenticates the caller, and applies the operation's rule. An open stream repeats this at least once a second.
   absl::StatusOr<Principal> Admit(const GuardedOperation& operation, const RemotePeer& peer, std::string_view token);
   absl::Status Check(const Principal& principal, std::string_view operation, const Access& access);
-  // Whether `token` is a valid token of `user`. For etcd's clients, which log in with a name and a password.
-  absl::Status CheckLogin(std::string_view operation, const RemotePeer& peer, std::string_view user,
-                          std::string_view token);
   // Audits a call whose rule asks for more than denials. `request` is a summary.
   void RecordCall(const Principal& principal, const GuardedOperation& operation, std::string_view request,
                   const absl::Status& outcome);
+
+  // The parts of Admit, from which etcd's port builds its own admission. The first two fill in `principal` as far as
+  // they have identified it, also when they fail. Only that port accepts the tokens of passwords.
+  enum class PasswordTokens { kRefused, kAccepted };
+  absl::Status AuthenticateToken(std::string_view token, PasswordTokens password_tokens, Principal& principal);
+  absl::Status AuthenticateCertificate(const CertificateIdentity& certificate, Principal& principal);
+  absl::StatusOr<std::shared_ptr<const AuthPolicy>> Policy() const;
+  void RecordDenial(const Principal& principal, std::string_view operation, const absl::Status& reason);
 
   TlsMode mode() const { return mode_; }
   AuditLog& audit() { return audit_; }
   ExpiringCredentials& expiring_credentials() { return expiring_; }
 
  private:
-  // These fill in `principal` as far as they have identified it, also when they fail.
   absl::Status Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal);
-  absl::Status AuthenticateToken(std::string_view token, Principal& principal);
-  absl::Status AuthenticateCertificate(const CertificateIdentity& certificate, Principal& principal);
   absl::Status AuthenticateNode(const RemotePeer& peer) const;
-  absl::StatusOr<std::shared_ptr<const AuthPolicy>> Policy() const;
-  void RecordDenial(const Principal& principal, std::string_view operation, const absl::Status& reason);
 
   const TlsMode mode_;
   const std::function<absl::Time()> now_;

@@ -9,6 +9,8 @@
 #include "durable/actors/virtual_runtime.h"
 #include "kvstore/auth/auth_service.h"
 #include "kvstore/etcd/admin/keyspace_admin.h"
+#include "kvstore/etcd/users/user_import.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "server/api/handlers.h"
 #include "server/api/query_message.h"
 #include "server/node/node.h"
@@ -42,6 +44,15 @@ void ServeWhoAmI(const ApiCall& call, const std::string&) {
   if (!principal.ok()) return call.rpc->Finish(principal.status());
   const auth::v1::WhoAmIResponse response = DescribePrincipal(*principal, access.mode());
   call.rpc->Finish(absl::OkStatus(), &response);
+}
+
+void ServeImportEtcdUsers(const ApiCall& call, const auth::v1::ImportEtcdUsersRequest& request) {
+  TroupeNode& node = call.backend.node;
+  const absl::Status supported = node.kv().router().CheckClusterVersion(kEtcdAuthVersion, "importing etcd's users");
+  if (!supported.ok()) return call.rpc->Finish(supported);
+  const bool tls_required = call.backend.access.mode() == TlsMode::kRequired;
+  etcd::SubmitUserImport(node.auth().service(), request, tls_required, TimeoutOf(call.rpc->timeout()),
+                         FinishCall(call));
 }
 
 void ServeIdentify(const ApiCall& call, const internal::v1::IdentifyRequest&) {
@@ -154,6 +165,7 @@ ApiService AuthRpcs() {
       {"DeleteUser", Unary<&AuthService::DeleteUser>(), allow::kAdminAction, managing},
       {"CreateToken", Unary<&AuthService::CreateToken>(), allow::kAdminAction, managing},
       {"RevokeToken", Unary<&AuthService::RevokeToken>(), allow::kAdminAction, managing},
+      {"ImportEtcdUsers", Unary<ServeImportEtcdUsers>(), allow::kAdminOpaqueAction, {.atomic = true}},
   };
   return {"troupe.auth.v1.AuthService", ServiceHealth::kWithNode, rows};
 }

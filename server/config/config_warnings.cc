@@ -36,7 +36,7 @@ std::optional<std::string> VariableWarning(absl::string_view assignment) {
   for (std::string& variable : known) variable.erase(0, kPrefix.size());
   const std::string nearest = Nearest(std::string(name), known);
   // Ignoring TROUPE_TLS_CERT_FILE silently would leave the node in plaintext.
-  if (nearest.empty() && absl::StartsWith(name, "TLS_")) {
+  if (nearest.empty() && (absl::StartsWith(name, "TLS_") || absl::StrContains(name, "_TLS_"))) {
     return absl::StrCat(kPrefix, Escaped(std::string(name)), " is ignored; see --help=security");
   }
   if (nearest.empty() || nearest == name) return std::nullopt;
@@ -49,8 +49,12 @@ std::vector<std::string> ConfigWarnings(const ParsedConfig& parsed, const char* 
   std::vector<std::string> warnings;
   if (parsed.empty_file) warnings.emplace_back("the config file has no settings");
   const NodeConfig& config = parsed.config;
-  for (const auto& warning : {PathWarning("data-dir", config.data_dir), PathWarning("tls-cert", config.tls_cert),
-                              PathWarning("tls-key", config.tls_key), PathWarning("tls-ca", config.tls_ca)}) {
+  for (const auto& warning :
+       {PathWarning("data-dir", config.data_dir), PathWarning("tls-cert", config.tls_cert),
+        PathWarning("tls-key", config.tls_key), PathWarning("tls-ca", config.tls_ca),
+        PathWarning("etcd-tls-cert", config.etcd_tls_cert), PathWarning("etcd-tls-key", config.etcd_tls_key),
+        PathWarning("etcd-tls-ca", config.etcd_tls_ca), PathWarning("http-tls-cert", config.http_tls_cert),
+        PathWarning("http-tls-key", config.http_tls_key)}) {
     if (warning.has_value()) warnings.push_back(*warning);
   }
   for (; *environment != nullptr; ++environment) {

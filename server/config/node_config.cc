@@ -82,6 +82,11 @@ const std::vector<SettingInfo>& Settings() {
       {"peer-transport", "TROUPE_PEER_TRANSPORT", "tcp", &NodeConfig::peer_transport},
       {"keep-cluster", "TROUPE_KEEP_CLUSTER", "ID", &NodeConfig::keep_cluster},
       {"etcd-advertise", "TROUPE_ETCD_ADVERTISE", "HOST:PORT", &NodeConfig::etcd_advertise},
+      {"etcd-tls-cert", "TROUPE_ETCD_TLS_CERT", "FILE", &NodeConfig::etcd_tls_cert},
+      {"etcd-tls-key", "TROUPE_ETCD_TLS_KEY", "FILE", &NodeConfig::etcd_tls_key},
+      {"etcd-tls-ca", "TROUPE_ETCD_TLS_CA", "FILE", &NodeConfig::etcd_tls_ca},
+      {"http-tls-cert", "TROUPE_HTTP_TLS_CERT", "FILE", &NodeConfig::http_tls_cert},
+      {"http-tls-key", "TROUPE_HTTP_TLS_KEY", "FILE", &NodeConfig::http_tls_key},
   };
   return *settings;
 }

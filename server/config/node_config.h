@@ -105,6 +105,13 @@ struct NodeConfig {
   std::string keep_cluster;
   // HOST:PORT in etcd's member list. Empty derives it from etcd_listen.
   std::string etcd_advertise;
+  // PEM files for one client port, from any issuer. They never make a peer, and are read again when they change. With
+  // etcd_tls_ca, every client of that port needs a certificate from it.
+  std::string etcd_tls_cert;
+  std::string etcd_tls_key;
+  std::string etcd_tls_ca;
+  std::string http_tls_cert;
+  std::string http_tls_key;
 };
 
 // A setting as it is in force, with its origin.

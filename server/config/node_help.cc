@@ -60,6 +60,8 @@ More flags
                               --bootstrap-expect --keep-cluster
   --help=security             TLS and access from other machines:
                               --tls-cert --tls-key --tls-ca --tls-mode
+                              --etcd-tls-cert --etcd-tls-key --etcd-tls-ca
+                              --http-tls-cert --http-tls-key
                               --metrics-listen --websocket-origins
   --help=tracing              exporting traces to OpenTelemetry:
                               --otlp-endpoint --otlp-ca --otlp-headers-file --trace-sample-ratio
@@ -133,6 +135,16 @@ constexpr std::string_view kSecurityHelp =
 
 The three files are PEM. Give all or none. The node reloads them when they change.
 --http may be an address beyond loopback only when TLS is required.
+
+A certificate for one client port, from any issuer
+  --etcd-tls-cert=FILE        the certificate of --etcd-listen, which then refuses plaintext
+  --etcd-tls-key=FILE         its private key
+  --etcd-tls-ca=FILE          the CAs from which every client of that port needs a certificate
+  --http-tls-cert=FILE        the certificate of --http, such as a public one for browsers
+  --http-tls-key=FILE         its private key
+
+These files are reloaded too, and never let a node join. They protect no other port: unless the
+nodes require TLS, anyone who reaches --listen or --http has full access to all data.
 
 Example
   troupe certs pki n1

@@ -235,16 +235,34 @@ absl::Status CheckHttpExposure(const NodeConfig& config, const GivenSetting& htt
 
 // An explicit --etcd-listen=off turns the port off for one start, whatever else is configured.
 absl::Status CheckEtcdCombination(const GivenSettings& settings) {
-  const GivenSetting& advertise = settings.at("etcd-advertise");
-  if (advertise.value.empty() || settings.at("etcd-listen").origin != "default") return absl::OkStatus();
-  return absl::InvalidArgumentError(advertise.place + ": also needs --etcd-listen, which opens the port");
+  if (settings.at("etcd-listen").origin != "default") return absl::OkStatus();
+  for (const char* name : {"etcd-advertise", "etcd-tls-cert"}) {
+    const GivenSetting& setting = settings.at(name);
+    if (setting.value.empty()) continue;
+    return absl::InvalidArgumentError(setting.place + ": also needs --etcd-listen, which opens the port");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckPortTlsCombination(const GivenSettings& settings) {
+  constexpr std::pair<const char*, const char*> kNeeds[] = {{"etcd-tls-cert", "etcd-tls-key"},
+                                                            {"etcd-tls-key", "etcd-tls-cert"},
+                                                            {"etcd-tls-ca", "etcd-tls-cert"},
+                                                            {"http-tls-cert", "http-tls-key"},
+                                                            {"http-tls-key", "http-tls-cert"}};
+  for (const auto& [name, needed] : kNeeds) {
+    if (settings.at(name).value.empty() || !settings.at(needed).value.empty()) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat(settings.at(name).place, ": also needs --", needed, "; see --help=security"));
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace
 
 absl::Status CheckSetting(const std::string& name, const GivenSetting& setting) {
   if (absl::Status status = RejectPem(setting.place, setting.value); !status.ok()) return status;
-  if (name.starts_with("tls-") && IsPemBody(setting.value)) return PemError(setting.place);
+  if (absl::StrContains(name, "tls-") && IsPemBody(setting.value)) return PemError(setting.place);
   auto wrong = [&setting](const std::string& why) {
     return absl::InvalidArgumentError(absl::StrCat(setting.place, ": ", QuotedValue(setting.value), " ", why));
   };
@@ -304,6 +322,7 @@ absl::Status CheckCombination(const NodeConfig& config, const GivenSettings& set
   status.Update(CheckClusterCombination(config));
   status.Update(CheckGossipCombination(config, settings.at("suspect-timeout")));
   status.Update(CheckEtcdCombination(settings));
+  status.Update(CheckPortTlsCombination(settings));
   status.Update(CheckOtlpCombination(config, settings));
   return status;
 }

@@ -51,7 +51,7 @@ void Candidate::Start() {
     candidacy_.lease = granted->id();
     Enqueue();
   };
-  service().LeaseGrant(keyspace(), std::move(grant), kMaxTimeout, Step(enqueue));
+  service().LeaseGrant(caller(), std::move(grant), kMaxTimeout, Step(enqueue));
 }
 
 // The caller's deadline does not apply, since a withdrawal needs the result.
@@ -65,7 +65,7 @@ void Candidate::Enqueue() {
   etcdserverpb::RangeRequest& get = *txn.add_success()->mutable_request_range();
   get.set_key(put.key());
   get.set_keys_only(true);
-  service().Txn(keyspace(), std::move(txn), kMaxTimeout, Step(std::bind_front(&Candidate::OnEnqueued, this)));
+  service().Txn(caller(), std::move(txn), kMaxTimeout, Step(std::bind_front(&Candidate::OnEnqueued, this)));
 }
 
 void Candidate::OnEnqueued(const TxnResult& result) {
@@ -86,7 +86,7 @@ void Candidate::FindPredecessor() {
   older = FirstCandidate(candidacy_.name, etcdserverpb::RangeRequest::DESCEND);
   older.set_max_create_revision(own_.create_revision() - 1);
   older.set_keys_only(true);
-  service().Txn(keyspace(), std::move(txn), kMaxTimeout, Step(std::bind_front(&Candidate::OnPredecessor, this)));
+  service().Txn(caller(), std::move(txn), kMaxTimeout, Step(std::bind_front(&Candidate::OnPredecessor, this)));
 }
 
 void Candidate::OnPredecessor(const TxnResult& result) {
@@ -125,7 +125,7 @@ void Candidate::FindOwnKey() {
     own_ = result->responses(0).response_range().kvs(0);
     own_.version() <= unknown_puts_ ? Withdraw() : Retire();
   };
-  service().Txn(keyspace(), std::move(txn), kMaxTimeout, Step(withdraw));
+  service().Txn(caller(), std::move(txn), kMaxTimeout, Step(withdraw));
 }
 
 // It outlasts an outage, after which the key would win for a caller that has left.
@@ -134,7 +134,7 @@ void Candidate::Withdraw() {
     MayPass(result.status()) ? AfterPause([this] { Withdraw(); }) : Retire();
   };
   const bool only_writer = phase_ == Phase::kWaiting && own_.version() == 1;
-  service().Txn(keyspace(), Withdrawal(candidacy_.name, own_, only_writer), kMaxTimeout, Step(retire));
+  service().Txn(caller(), Withdrawal(candidacy_.name, own_, only_writer), kMaxTimeout, Step(retire));
 }
 
 }  // namespace troupe::etcd

@@ -116,7 +116,7 @@ void EtcdServer::Impl::Take(AcceptedConnection connection) {
 
 absl::Status EtcdServer::Impl::Serve(const ApiBackend& api, const std::string& advertised) {
   if (absl::Status announced = AnnounceEtcdMember(api.node, advertised); !announced.ok()) return announced;
-  methods_.by_path = guard_.emplace(api, *recipes_).Bind();
+  methods_.by_path = guard_.emplace(api, *recipes_, options_.tls_source).Bind();
   methods_.admit = std::bind_front(&EtcdGuard::Admit, &*guard_);
   health_.AddTo(methods_.by_path);
   rpc_.emplace(options_.limits, methods_.by_path);
@@ -136,7 +136,7 @@ void EtcdServer::Impl::Tick(const ApiBackend& api) {
   const ReconnectRounds& rounds = api.reconnect_rounds;
   const bool upgraded = api.node.kv().router().CheckClusterVersion(kKeyspacesVersion, "etcd's API").ok();
   const bool serves = api.node.health().store_serves() && !api.node.quarantine().active();
-  const bool ready = upgraded && serves && !rounds.cut_off() && !stop_announced_;
+  const bool ready = upgraded && serves && guard_->KnowsCallers() && !rounds.cut_off() && !stop_announced_;
   health_.SetServing("", ready);
   probes_->SetNodeReady(ready);
   rpc_->SetCutOff(rounds.cut_off());
@@ -180,6 +180,7 @@ bool EtcdServer::Impl::Shutdown(Duration timeout) {
 bool EtcdServer::Impl::DrainClients(Duration timeout) {
   const Instant deadline = EventLoop::Now() + timeout;
   health_.EndWatches();
+  guard_->StopLogins();
   rpc_->Drain(std::max(timeout - kHangUpTime, timeout / 2));
   rpc_->StartRefusing();
   gateway_->Stop(deadline);

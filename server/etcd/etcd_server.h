@@ -1,7 +1,7 @@
 // The port of --etcd-listen, which serves etcd's v3 API over gRPC and as JSON. The main header of this module.
 //
-// It has its own RpcServer, because etcd's clients need larger replies and other error texts than Troupe's. TLS, users
-// and the audit log are the node's. The logic is in kvstore/etcd/.
+// It has its own RpcServer, because etcd's clients need larger replies and other error texts than Troupe's. Users and
+// the audit log are the node's, and so is TLS unless the port has its own certificate. The logic is in kvstore/etcd/.
 //
 // Read next: methods.h, method_guard.h, gateway.h.
 #ifndef TROUPE_SERVER_ETCD_ETCD_SERVER_H_
@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "actor/base/time.h"
+#include "server/etcd/port_tls.h"
 #include "server/rpc/rpc_server.h"
 
 namespace troupe {
@@ -24,6 +25,7 @@ namespace etcd {
 
 struct EtcdServerOptions {
   std::shared_ptr<TlsContext> tls;  // null if TLS is off
+  PortTls tls_source = PortTls::kOfNode;
   RpcLimits limits;
   size_t http_buffer_bytes = 0;
   unsigned loops = 1;  // the threads for gRPC connections

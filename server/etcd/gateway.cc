@@ -80,8 +80,8 @@ std::optional<HttpAnswer> JsonGateway::Screen(const HttpRequest& request) const 
   }
   const GatewayRoute* route = FindGatewayRoute(request.path);
   if (route == nullptr && CanonicalGatewayPath(request.path).starts_with("/v3/")) {
-    return GatewayFailure(absl::UnimplementedError(
-        "Troupe does not serve this path; see `troupe auth`, `troupe members` and `troupe verify`"));
+    return GatewayFailure(
+        absl::UnimplementedError("Troupe does not serve this path; see `troupe members` and `troupe verify`"));
   }
   if (route == nullptr) {
     return GatewayFailure(absl::NotFoundError("this port serves only /v3/, /version, /health, /livez and /readyz"));

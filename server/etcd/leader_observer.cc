@@ -9,7 +9,7 @@ namespace troupe::etcd {
 void LeaderObserver::ReadAt(int64_t revision) {
   etcdserverpb::RangeRequest range = FirstCandidate(name_, etcdserverpb::RangeRequest::ASCEND);
   range.set_revision(revision);
-  service().Range(keyspace(), std::move(range), kMaxTimeout, /*keep=*/nullptr,
+  service().Range(caller().keyspace, std::move(range), kMaxTimeout, /*keep=*/nullptr,
                   Step(std::bind_front(&LeaderObserver::OnRead, this, revision)));
 }
 

@@ -82,7 +82,7 @@ void ServeProclaim(const EtcdCall& call, const std::string& bytes) {
     if (result.ok() && !result->succeeded()) return rpc->Finish(NotElected());
     ReplyWithHeader(rpc, v3electionpb::ProclaimResponse())(result);
   };
-  call.backend.node.etcd().Txn(call.keyspace, std::move(txn), TimeoutFor(call), reply);
+  call.backend.node.etcd().Txn(call.writer(), std::move(txn), TimeoutFor(call), reply);
 }
 
 void ServeResign(const EtcdCall& call, const std::string& bytes) {
@@ -91,7 +91,7 @@ void ServeResign(const EtcdCall& call, const std::string& bytes) {
   if (!request.has_leader()) return call.rpc->Finish(LeaderKeyMissing());
   etcdserverpb::TxnRequest txn = IfCreatedAt(request.leader().key(), request.leader().rev());
   txn.add_success()->mutable_request_delete_range()->set_key(request.leader().key());
-  call.backend.node.etcd().Txn(call.keyspace, std::move(txn), TimeoutFor(call),
+  call.backend.node.etcd().Txn(call.writer(), std::move(txn), TimeoutFor(call),
                                ReplyWithHeader(call.rpc, v3electionpb::ResignResponse()));
 }
 

@@ -13,6 +13,12 @@ namespace {
 
 std::string EtcdMemberName(const std::string& node) { return "etcd@" + node; }
 
+EtcdAddresses AddressesOfMember(TroupeNode& asked, const ClusterMap::Node& member) {
+  const std::optional<Directory::Holder> holder = asked.cluster().Find(EtcdMemberName(member.name));
+  if (!holder.has_value() || holder->node.id != member.id || holder->left) return member.etcd;
+  return {.client = holder->type, .peer = holder->node.address};
+}
+
 }  // namespace
 
 absl::Status AnnounceEtcdMember(TroupeNode& node, const std::string& host_port) {
@@ -25,13 +31,13 @@ etcdserverpb::MemberListResponse ListEtcdMembers(TroupeNode& node, bool tls) {
   const ClusterMap map = node.map();
   etcdserverpb::MemberListResponse list;
   for (const ClusterMap::Node& each : map.nodes) {
-    const std::optional<Directory::Holder> holder = node.cluster().Find(EtcdMemberName(each.name));
-    if (!holder.has_value() || holder->node.id != each.id || holder->left || map.IsRemoved(each)) continue;
+    const EtcdAddresses addresses = AddressesOfMember(node, each);
+    if (addresses.client.empty() || map.IsRemoved(each)) continue;
     etcdserverpb::Member& member = *list.add_members();
     member.set_id(each.number);
     member.set_name(each.name);
-    member.add_peerurls(scheme + holder->node.address);
-    member.add_clienturls(scheme + holder->type);
+    member.add_peerurls(scheme + addresses.peer);
+    member.add_clienturls(scheme + addresses.client);
   }
   return list;
 }

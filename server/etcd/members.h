@@ -1,7 +1,11 @@
 // Which nodes serve etcd's API, and where.
 //
-// Each claims the name etcd@NODE in the cluster's registry, with its address in place of the actor's type. So a list
-// costs no message, needs no quorum, and still has the nodes that are down, as etcd's does.
+// The list must have the nodes that are down, as etcd's does, or a health check of the cluster would pass without them.
+// So the cluster map stores each node's addresses, until the node is decommissioned or starts without the port.
+//
+// A running node also claims the name etcd@NODE in the cluster's registry, with its address in place of the actor's
+// type. That entry takes precedence, since it needs no quorum and works below kEtcdMembersVersion. But a node forgets
+// the registry when it restarts. Either way, a list costs no message.
 #ifndef TROUPE_SERVER_ETCD_MEMBERS_H_
 #define TROUPE_SERVER_ETCD_MEMBERS_H_
 

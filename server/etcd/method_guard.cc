@@ -7,6 +7,7 @@
 
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
+#include "kvstore/etcd/users/user_changes.h"
 #include "server/node/node.h"
 #include "server/rpc/reconnect_rounds.h"
 
@@ -14,13 +15,39 @@ namespace troupe::etcd {
 namespace {
 
 GuardedOperation OperationOf(const std::string& path, const EtcdMethod& method) {
-  return {path,
-          AccessRule(method.needs.has_value() ? AccessRule::Who::kGranted : AccessRule::Who::kAnyone, method.audit)};
+  const bool is_open = method.needs == MethodNeeds::kNothing;
+  return {path, AccessRule(is_open ? AccessRule::Who::kAnyone : AccessRule::Who::kGranted, method.audit)};
 }
 
-std::string KeyspaceOfCaller(const Principal& principal) {
-  return principal.user->keyspace.empty() ? kDefaultKeyspace : principal.user->keyspace;
+bool MeetsNeeds(AccessControl& access, const Principal& principal, const std::string& path, MethodNeeds needs) {
+  const auto has = [&](AccessKind kind) { return access.Check(principal, path, {kind, ""}).ok(); };
+  switch (needs) {
+    case MethodNeeds::kNothing:
+      return true;
+    case MethodNeeds::kLoginUnderTls:
+    case MethodNeeds::kRead:
+      return has(AccessKind::kReadKeyspace);
+    case MethodNeeds::kWrite:
+      return has(AccessKind::kWriteKeyspace);
+    case MethodNeeds::kReadAll:
+      return has(AccessKind::kReadKeyspace) && has(AccessKind::kWholeKeyspace);
+    case MethodNeeds::kWriteAll:
+      return has(AccessKind::kWriteKeyspace) && has(AccessKind::kWholeKeyspace);
+    case MethodNeeds::kRoot:
+      // A root that may only read could otherwise create a user that may write.
+      return has(AccessKind::kWriteKeyspace) && has(AccessKind::kKeyspaceRoot);
+  }
+  return false;
 }
+
+bool HasLostRange(const AuthUser& before, const AuthUser& now) {
+  if (!now.IsLimitedToRanges()) return false;
+  return !before.IsLimitedToRanges() || !now.etcd.readable.Contains(before.etcd.readable) ||
+         !now.etcd.writable.Contains(before.etcd.writable);
+}
+
+// After UNAVAILABLE, clients open their watches again, and only those in the lost range are then cancelled.
+constexpr EtcdError kRangeLost{absl::StatusCode::kUnavailable, "the user has lost a permission; open the stream again"};
 
 }  // namespace
 
@@ -33,18 +60,20 @@ struct EtcdGuard::Admitted {
 
   const TableRow& row;
   const std::shared_ptr<RpcCall> rpc;
-  std::string keyspace;
   std::atomic<bool> ended = false;
+  Mutex mutex;
+  std::shared_ptr<const AuthUser> user TROUPE_GUARDED_BY(mutex);  // as of the last check
 };
 
 // Passes nothing on once the guard has ended the stream. `service` is null if it did so at the start.
 class EtcdGuard::Stream final : public RpcStream {
  public:
-  Stream(std::shared_ptr<Admitted> state, std::unique_ptr<RpcStream> service)
-      : state_(std::move(state)), service_(std::move(service)) {}
+  Stream(const EtcdGuard& guard, std::shared_ptr<Admitted> state, std::unique_ptr<EtcdStream> service)
+      : guard_(guard), state_(std::move(state)), service_(std::move(service)) {}
 
   void Take(const std::string& message) override {
-    if (!state_->ended) service_->Take(message);
+    if (state_->ended) return;
+    if (const std::optional<Principal> principal = guard_.Recheck(*state_)) service_->Take(message, *principal);
   }
   void CallerEnded() override {
     if (!state_->ended) service_->CallerEnded();
@@ -52,51 +81,67 @@ class EtcdGuard::Stream final : public RpcStream {
   void Drain() override { state_->End(absl::UnavailableError("this node is stopping: connect to another")); }
 
  private:
+  const EtcdGuard& guard_;
   const std::shared_ptr<Admitted> state_;
-  const std::unique_ptr<RpcStream> service_;
+  const std::unique_ptr<EtcdStream> service_;
 };
+
+EtcdGuard::EtcdGuard(const ApiBackend& backend, RecipeRunner& recipes, PortTls tls)
+    : backend_(backend),
+      recipes_(recipes),
+      passwords_(backend.node.system().executor()),
+      authenticator_(backend.access, backend.node.auth().policy(), passwords_, tls) {}
 
 absl::StatusOr<Principal> EtcdGuard::Authorize(const TableRow& row, const RemotePeer& peer,
                                                const std::string& authorization) const {
   const auto& [path, method] = row;
-  AccessControl& access = backend_.access;
-  // In transitional mode, Admit would ignore this token, and its user would end up in the default keyspace.
-  if (!peer.tls && !authorization.empty() && access.mode() != TlsMode::kOff) {
-    return access.CheckLogin(path, peer, "", authorization);  // always an error without TLS
-  }
-  absl::StatusOr<Principal> principal = access.Admit(OperationOf(path, method), peer, BearerToken(authorization));
+  if (absl::Status secure = authenticator_.CheckConnection(path, peer); !secure.ok()) return secure;
+  const bool skips_login =
+      method.needs == MethodNeeds::kNothing ||
+      (method.needs == MethodNeeds::kLoginUnderTls && authorization.empty() && !authenticator_.tls_required());
+  absl::StatusOr<Principal> principal =
+      skips_login ? UnidentifiedCaller(peer) : authenticator_.Identify(path, peer, BearerToken(authorization));
   if (principal.ok() && backend_.node.quarantine().active()) principal = backend_.node.quarantine().Check();
-  if (principal.ok()) {
-    if (method.needs.has_value() && !access.Check(*principal, path, {*method.needs, ""}).ok())
-      return kPermissionDenied();
-    return principal;
+  // Go's client gives up a watch after "no leader", but resumes it after any other UNAVAILABLE.
+  if (absl::IsUnavailable(principal.status()) && method.open == nullptr) return kNoLeader();
+  if (principal.ok() && !skips_login && !MeetsNeeds(backend_.access, *principal, path, method.needs)) {
+    return kPermissionDenied();
   }
-  if (absl::IsUnavailable(principal.status())) {
-    // Go's client gives up a watch after "no leader", but resumes it after any other UNAVAILABLE.
-    return method.open == nullptr ? kNoLeader() : principal.status();
-  }
-  if (!peer.tls) return principal;  // etcd has no error for a lack of TLS
-  if (!authorization.empty()) return kInvalidAuthToken();
-  return peer.certificate.has_value() ? kPermissionDenied() : kUserNameEmpty();
+  return principal;
 }
 
 absl::Status EtcdGuard::Admit(const std::string& path, const RemotePeer& peer, const std::string& authorization) const {
   const auto row = EtcdMethods().find(path);
   if (row == EtcdMethods().end()) return path.starts_with("/grpc.health.") ? absl::OkStatus() : UnsupportedMethod(path);
-  return backend_.access.mode() == TlsMode::kOff ? absl::OkStatus() : Authorize(*row, peer, authorization).status();
+  return Authorize(*row, peer, authorization).status();
 }
 
 absl::StatusOr<std::string> EtcdGuard::KeyspaceOfProbe(const RemotePeer& peer, const std::string& authorization) const {
   if (!peer.certificate.has_value() && authorization.empty()) return kDefaultKeyspace;
-  const GuardedOperation probe{"GET /health", AccessRule(AccessRule::Who::kGranted, AccessRule::Audit::kDenials)};
-  const absl::StatusOr<Principal> principal = backend_.access.Admit(probe, peer, BearerToken(authorization));
+  constexpr char kProbe[] = "GET /health";
+  if (!authenticator_.CheckConnection(kProbe, peer).ok()) return kDefaultKeyspace;
+  const absl::StatusOr<Principal> principal = authenticator_.Identify(kProbe, peer, BearerToken(authorization));
   if (absl::IsUnavailable(principal.status())) return kNoLeader();
-  return principal.ok() ? KeyspaceOfCaller(*principal) : kDefaultKeyspace;
+  return principal.ok() ? KeyspaceOfUser(*principal->user) : kDefaultKeyspace;
 }
 
-EtcdCall EtcdGuard::CallOf(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const Principal& principal) const {
-  return {backend_,          rpc,     OperationOf(row.first, row.second), principal, KeyspaceOfCaller(principal),
-          pending_renewals_, recipes_};
+bool EtcdGuard::KnowsCallers() const {
+  // Where TLS is required, the admin certificate needs no policy.
+  if (authenticator_.tls_required()) return true;
+  const absl::StatusOr<bool> needs_login = authenticator_.NeedsLogin();
+  return needs_login.ok() && (!*needs_login || backend_.access.Policy().ok());
+}
+
+EtcdCall EtcdGuard::CallOf(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const Principal& principal) {
+  return {.backend = backend_,
+          .rpc = rpc,
+          .operation = OperationOf(row.first, row.second),
+          .principal = principal,
+          .keyspace = KeyspaceOfUser(*principal.user),
+          .pending_renewals = pending_renewals_,
+          .recipes = recipes_,
+          .authenticator = authenticator_,
+          .passwords = passwords_};
 }
 
 std::map<std::string, RpcMethod> EtcdGuard::Bind() {
@@ -128,14 +173,17 @@ std::unique_ptr<RpcStream> EtcdGuard::Open(const TableRow& row, const std::share
   const absl::StatusOr<Principal> principal = Authorize(row, rpc->peer(), rpc->authorization());
   if (!principal.ok()) {
     state->End(principal.status());
-    return std::make_unique<Stream>(state, nullptr);
+    return std::make_unique<Stream>(*this, state, nullptr);
   }
   Track(state, *principal);
-  return std::make_unique<Stream>(state, row.second.open(CallOf(row, rpc, *principal)));
+  return std::make_unique<Stream>(*this, state, row.second.open(CallOf(row, rpc, *principal)));
 }
 
 void EtcdGuard::Track(const std::shared_ptr<Admitted>& stream, const Principal& principal) {
-  stream->keyspace = KeyspaceOfCaller(principal);
+  {
+    MutexLock lock(stream->mutex);
+    stream->user = principal.user;
+  }
   MutexLock lock(mutex_);
   streams_.push_back(stream);
 }
@@ -150,21 +198,42 @@ std::vector<std::shared_ptr<EtcdGuard::Admitted>> EtcdGuard::OpenStreams() {
   return open;
 }
 
+std::optional<Principal> EtcdGuard::Recheck(Admitted& stream) const {
+  const RpcCall& rpc = *stream.rpc;
+  // Under the lock, so that a check by an older policy cannot follow one by a newer policy, and look like a loss.
+  ReleasableMutexLock lock(stream.mutex);
+  const absl::StatusOr<Principal> principal = Authorize(stream.row, rpc.peer(), rpc.authorization());
+  const std::shared_ptr<const AuthUser> before = stream.user;
+  if (principal.ok()) stream.user = principal->user;
+  lock.Unlock();
+  if (!principal.ok()) {
+    stream.End(absl::IsUnavailable(principal.status()) && rpc.requires_leader() ? kNoLeader() : principal.status());
+  } else if (principal->user == before) {
+    return *principal;
+  } else if (KeyspaceOfUser(*principal->user) != KeyspaceOfUser(*before)) {
+    stream.End(kPermissionDenied());
+  } else if (HasLostRange(*before, *principal->user)) {
+    stream.End(kRangeLost());
+  } else {
+    return *principal;
+  }
+  return std::nullopt;
+}
+
 void EtcdGuard::RecheckStreams() {
+  // A connection may have thousands of streams. Their caller is identified once, and the streams are checked one by one
+  // only if it has changed. The user is null until a stream has passed.
+  std::map<std::tuple<const RemotePeer*, const TableRow*, std::string_view>, std::shared_ptr<const AuthUser>> callers;
   const std::vector<std::shared_ptr<Admitted>> streams = OpenStreams();
-  if (backend_.access.mode() == TlsMode::kOff && !backend_.node.quarantine().active()) return;
-  // A connection may have thousands of streams. Their caller is checked once.
-  std::map<std::tuple<const RemotePeer*, const TableRow*, std::string_view>, absl::StatusOr<Principal>> callers;
   for (const std::shared_ptr<Admitted>& stream : streams) {
     const RpcCall& rpc = *stream->rpc;
-    const auto [caller, is_new] = callers.try_emplace({&rpc.peer(), &stream->row, rpc.authorization()});
-    absl::StatusOr<Principal>& principal = caller->second;
-    if (is_new) principal = Authorize(stream->row, rpc.peer(), rpc.authorization());
-    if (!principal.ok()) {
-      stream->End(absl::IsUnavailable(principal.status()) && rpc.requires_leader() ? kNoLeader() : principal.status());
-    } else if (KeyspaceOfCaller(*principal) != stream->keyspace) {
-      stream->End(kPermissionDenied());
-    }
+    std::shared_ptr<const AuthUser>& caller = callers[{&rpc.peer(), &stream->row, rpc.authorization()}];
+    ReleasableMutexLock lock(stream->mutex);
+    const bool unchanged = caller == stream->user;
+    lock.Unlock();
+    if (unchanged) continue;
+    const std::optional<Principal> principal = Recheck(*stream);
+    caller = principal.has_value() ? principal->user : nullptr;
   }
 }
 

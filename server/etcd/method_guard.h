@@ -1,16 +1,20 @@
 // Stands in front of the table of methods.h: checks each caller, selects its keyspace, and ends the streams that may
 // not go on. Callers get etcd's errors, and the audit log has the reasons.
+//
+// Read next: authenticator.h, key_needs.h.
 #ifndef TROUPE_SERVER_ETCD_METHOD_GUARD_H_
 #define TROUPE_SERVER_ETCD_METHOD_GUARD_H_
 
 #include <atomic>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
+#include "server/etcd/authenticator.h"
 #include "server/etcd/methods.h"
 
 namespace troupe::etcd {
@@ -18,7 +22,7 @@ namespace troupe::etcd {
 // Thread-safe. It must outlive the use of its methods, and so must its arguments. A call that waits counts as a stream.
 class EtcdGuard {
  public:
-  EtcdGuard(const ApiBackend& backend, RecipeRunner& recipes) : backend_(backend), recipes_(recipes) {}
+  EtcdGuard(const ApiBackend& backend, RecipeRunner& recipes, PortTls tls);
 
   // For RpcServer::SetAdmission. Takes any path that a client sends.
   absl::Status Admit(const std::string& path, const RemotePeer& peer, const std::string& authorization) const;
@@ -30,10 +34,16 @@ class EtcdGuard {
   // The table's methods, each with its check.
   std::map<std::string, RpcMethod> Bind();
 
-  // Ends the streams whose callers have lost their access or have another keyspace now. Call it at least once a second.
+  // False while the port would refuse everybody, because the node does not know its users.
+  bool KnowsCallers() const;
+
+  // Ends the streams whose callers have lost their access or a range, or have another keyspace now. Call it at least
+  // once a second.
   void RecheckStreams();
   // Ends the streams that should move away from a node that is cut off.
   void EvictStreams();
+  // Refuses the logins that wait for a hash, and all later ones.
+  void StopLogins() { passwords_.Close(); }
 
  private:
   using TableRow = std::map<std::string, EtcdMethod>::value_type;
@@ -42,15 +52,19 @@ class EtcdGuard {
 
   absl::StatusOr<Principal> Authorize(const TableRow& row, const RemotePeer& peer,
                                       const std::string& authorization) const;
-  EtcdCall CallOf(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const Principal& principal) const;
+  EtcdCall CallOf(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const Principal& principal);
   void Handle(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const std::string& request);
   std::unique_ptr<RpcStream> Open(const TableRow& row, const std::shared_ptr<RpcCall>& rpc);
   void Track(const std::shared_ptr<Admitted>& stream, const Principal& principal);
+  // Gives the stream's caller as it is now, or ends the stream.
+  std::optional<Principal> Recheck(Admitted& stream) const;
   // Also forgets those that are over.
   std::vector<std::shared_ptr<Admitted>> OpenStreams();
 
   const ApiBackend& backend_;
   RecipeRunner& recipes_;
+  PasswordChecker passwords_;
+  const Authenticator authenticator_;
   const std::shared_ptr<std::atomic<size_t>> pending_renewals_ = std::make_shared<std::atomic<size_t>>(0);
   Mutex mutex_;
   std::vector<std::weak_ptr<Admitted>> streams_ TROUPE_GUARDED_BY(mutex_);

@@ -11,6 +11,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "server/api/call_sink.h"
 #include "server/etcd/alarm.h"
+#include "server/etcd/auth_methods.h"
 #include "server/etcd/lock_methods.h"
 #include "server/etcd/members.h"
 #include "server/etcd/streams.h"
@@ -34,13 +35,13 @@ auto ReplyTo(std::shared_ptr<RpcCall> rpc) {
 }
 
 template <typename Request, typename Response>
-Request RequestOf(void (EtcdService::*)(const std::string&, Request, Duration, Done<Response>));
+Request RequestOf(void (EtcdService::*)(const KeyspaceCaller&, Request, Duration, Done<Response>));
 
 template <auto kLogic>
 void ServeWith(const EtcdCall& call, const std::string& bytes) {
   decltype(RequestOf(kLogic)) request;
   if (!ParseRequest(call, bytes, request)) return;
-  (call.backend.node.etcd().*kLogic)(call.keyspace, std::move(request), TimeoutFor(call), ReplyTo(call.rpc));
+  (call.backend.node.etcd().*kLogic)(call.writer(), std::move(request), TimeoutFor(call), ReplyTo(call.rpc));
 }
 
 void ServeRange(const EtcdCall& call, const std::string& bytes) {
@@ -57,7 +58,16 @@ void ServeTxn(const EtcdCall& call, const std::string& bytes) {
       !call.backend.access.Check(call.principal, call.operation.name, {AccessKind::kWriteKeyspace, ""}).ok()) {
     return call.rpc->Finish(kPermissionDenied());
   }
-  call.backend.node.etcd().Txn(call.keyspace, std::move(request), TimeoutFor(call), ReplyTo(call.rpc));
+  call.backend.node.etcd().Txn(call.writer(), std::move(request), TimeoutFor(call), ReplyTo(call.rpc));
+}
+
+void ServeTimeToLive(const EtcdCall& call, const std::string& bytes) {
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  if (!ParseRequest(call, bytes, request)) return;
+  KeyspaceCaller reader(call.keyspace);
+  const std::shared_ptr<const AuthUser>& user = call.principal.user;
+  if (user->IsLimitedToRanges()) reader.lease_keys = {user, &user->etcd.readable};
+  call.backend.node.etcd().LeaseTimeToLive(reader, std::move(request), TimeoutFor(call), ReplyTo(call.rpc));
 }
 
 void ServeCompact(const EtcdCall& call, const std::string& bytes) {
@@ -112,6 +122,10 @@ void ServeStatus(const EtcdCall& call, const std::string& /*request*/) {
 void ServeAlarm(const EtcdCall& call, const std::string& bytes) {
   etcdserverpb::AlarmRequest request;
   if (!ParseRequest(call, bytes, request)) return;
+  if (request.action() != etcdserverpb::AlarmRequest::GET &&
+      !call.backend.access.Check(call.principal, call.operation.name, {AccessKind::kWholeKeyspace, ""}).ok()) {
+    return call.rpc->Finish(kPermissionDenied());
+  }
   if (request.action() == etcdserverpb::AlarmRequest::ACTIVATE) {
     return call.rpc->Finish(
         absl::UnimplementedError("a client cannot raise an alarm; `troupe status` reports problems"));
@@ -139,33 +153,10 @@ void ServeDefragment(const EtcdCall& call, const std::string& /*request*/) {
   call.rpc->Finish(absl::OkStatus(), &etcdserverpb::DefragmentResponse::default_instance());
 }
 
-void ServeAuthenticate(const EtcdCall& call, const std::string& bytes) {
-  etcdserverpb::AuthenticateRequest request;
-  if (!ParseRequest(call, bytes, request)) return;
-  AccessControl& access = call.backend.access;
-  const RemotePeer& peer = call.rpc->peer();
-  if (access.mode() == TlsMode::kOff) return call.rpc->Finish(kAuthNotEnabled());
-  absl::Status status = access.CheckLogin(call.operation.name, peer, request.name(), request.password());
-  if (!status.ok() && peer.tls) status = absl::IsUnavailable(status) ? kNoLeader() : kAuthenticationFailed();
-  etcdserverpb::AuthenticateResponse response;
-  response.mutable_header();
-  response.set_token(request.password());
-  call.rpc->Finish(status, &response);
-}
-
-void ServeAuthStatus(const EtcdCall& call, const std::string& /*request*/) {
-  etcdserverpb::AuthStatusResponse response;
-  response.set_enabled(call.backend.access.mode() != TlsMode::kOff);
-  response.set_authrevision(1);
-  call.backend.node.etcd().Status(call.keyspace, {}, TimeoutFor(call), ReplyWithHeader(call.rpc, std::move(response)));
-}
-
 std::map<std::string, EtcdMethod> MakeEtcdMethods() {
-  constexpr AccessKind kRead = AccessKind::kReadKeyspace;
-  constexpr AccessKind kWrite = AccessKind::kWriteKeyspace;
+  using enum MethodNeeds;
   const RpcMethod listing{.answers_may_be_large = true};
   const RpcMethod writing{.reply_dropped = kTimedOut()};
-  const RpcMethod operating{.for_operators = true};
   const RpcMethod queuing{.kind = RpcMethod::Kind::kLongPoll, .counts_as_subscription = true};
   const RpcMethod observing{.kind = RpcMethod::Kind::kSubscription};
   const RpcMethod renewing{
@@ -174,27 +165,24 @@ std::map<std::string, EtcdMethod> MakeEtcdMethods() {
                            .counts_as_subscription = true,
                            .allows_slow_readers = true,
                            .resumes_after_reset = true};
-  return {
+  std::map<std::string, EtcdMethod> methods = {
       {"/etcdserverpb.KV/Range", {kRead, ServeRange, nullptr, listing}},
       {"/etcdserverpb.KV/Put", {kWrite, ServeWith<&EtcdService::Put>, nullptr, writing}},
       {"/etcdserverpb.KV/DeleteRange", {kWrite, ServeWith<&EtcdService::DeleteRange>, nullptr, writing}},
       {"/etcdserverpb.KV/Txn", {kRead, ServeTxn, nullptr, writing}},
-      {"/etcdserverpb.KV/Compact", {kWrite, ServeCompact, nullptr, writing, AccessRule::Audit::kAction}},
+      {"/etcdserverpb.KV/Compact", {kWriteAll, ServeCompact, nullptr, writing, AccessRule::Audit::kAction}},
       {"/etcdserverpb.Watch/Watch", {kRead, nullptr, OpenWatchStream, watching}},
       {"/etcdserverpb.Lease/LeaseGrant", {kWrite, ServeWith<&EtcdService::LeaseGrant>}},
       {"/etcdserverpb.Lease/LeaseRevoke", {kWrite, ServeWith<&EtcdService::LeaseRevoke>}},
       {"/etcdserverpb.Lease/LeaseKeepAlive", {kWrite, nullptr, OpenKeepAliveStream, renewing}},
-      {"/etcdserverpb.Lease/LeaseTimeToLive", {kRead, ServeWith<&EtcdService::LeaseTimeToLive>, nullptr, listing}},
-      {"/etcdserverpb.Lease/LeaseLeases", {kRead, ServeWith<&EtcdService::LeaseLeases>, nullptr, listing}},
+      {"/etcdserverpb.Lease/LeaseTimeToLive", {kRead, ServeTimeToLive, nullptr, listing}},
+      {"/etcdserverpb.Lease/LeaseLeases", {kReadAll, ServeWith<&EtcdService::LeaseLeases>, nullptr, listing}},
       {"/etcdserverpb.Cluster/MemberList", {kRead, ServeMemberList}},
       {"/etcdserverpb.Maintenance/Status", {kRead, ServeStatus}},
       {"/etcdserverpb.Maintenance/Alarm", {kRead, ServeAlarm}},
       {"/etcdserverpb.Maintenance/Snapshot",
-       {kRead, ServeSnapshot, nullptr, observing, AccessRule::Audit::kDataTransfer}},
-      {"/etcdserverpb.Maintenance/Defragment", {kWrite, ServeDefragment}},
-      // Anybody may call it, so it must not use the budget of the other calls.
-      {"/etcdserverpb.Auth/Authenticate", {std::nullopt, ServeAuthenticate, nullptr, operating}},
-      {"/etcdserverpb.Auth/AuthStatus", {kRead, ServeAuthStatus}},
+       {kReadAll, ServeSnapshot, nullptr, observing, AccessRule::Audit::kDataTransfer}},
+      {"/etcdserverpb.Maintenance/Defragment", {kWriteAll, ServeDefragment}},
       {"/v3lockpb.Lock/Lock", {kWrite, ServeLock, nullptr, queuing}},
       {"/v3lockpb.Lock/Unlock", {kWrite, ServeUnlock}},
       {"/v3electionpb.Election/Campaign", {kWrite, ServeCampaign, nullptr, queuing}},
@@ -203,11 +191,35 @@ std::map<std::string, EtcdMethod> MakeEtcdMethods() {
       {"/v3electionpb.Election/Leader", {kRead, ServeLeader, nullptr, listing}},
       {"/v3electionpb.Election/Observe", {kRead, ServeObserve, nullptr, observing}},
   };
+  methods.merge(AuthMethods());
+  return methods;
 }
 
 }  // namespace
 
-bool ParseRequest(const EtcdCall& call, const std::string& bytes, google::protobuf::MessageLite& request) {
+KeyspaceCaller EtcdCall::writer() const { return WriterIn(keyspace, principal); }
+
+KeyspaceCaller WriterIn(const std::string& keyspace, const Principal& principal) {
+  KeyspaceCaller writer(keyspace);
+  if (principal.user->IsLimitedToRanges()) writer.lease_keys = {principal.user, &principal.user->etcd.writable};
+  return writer;
+}
+
+bool AllowsKeys(AccessControl& access, std::string_view operation, const Principal& principal, const KeyNeeds& needs) {
+  const auto allows = [&](const KeyRangeSet& permitted, const std::vector<KeyBounds>& needed, const char* verb) {
+    const auto denied = std::ranges::find_if(needed, [&](const KeyBounds& keys) { return !permitted.Contains(keys); });
+    if (denied == needed.end()) return true;
+    access.RecordDenial(
+        principal, operation,
+        absl::PermissionDeniedError(absl::StrCat("no etcd role of user ", principal.user->name, " may ", verb,
+                                                 " the key or range at ", KeyForPeople(denied->begin))));
+    return false;
+  };
+  const EtcdRights& rights = principal.user->etcd;
+  return allows(rights.writable, needs.write, "write") && allows(rights.readable, needs.read, "read");
+}
+
+bool ParseUnchecked(const EtcdCall& call, const std::string& bytes, google::protobuf::MessageLite& request) {
   if (request.ParseFromString(bytes)) return true;
   call.rpc->Finish(absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
   return false;
@@ -237,7 +249,6 @@ absl::Status UnsupportedMethod(const std::string& path) {
       {"/etcdserverpb.Maintenance/Hash", "`troupe verify`"},
       {"/etcdserverpb.Maintenance/MoveLeader", "`troupe drain`"},
       {"/etcdserverpb.Maintenance/Downgrade", "`troupe upgrade`"},
-      {"/etcdserverpb.Auth/", "`troupe auth`"},
   };
   for (const auto& [prefix, remedy] : kRemedies) {
     if (!path.starts_with(prefix)) continue;

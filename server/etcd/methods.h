@@ -8,15 +8,21 @@
 #include <cstddef>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "actor/base/time.h"
+#include "kvstore/etcd/etcd_service.h"
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/validation.h"
 #include "server/api/api.h"
+#include "server/etcd/key_needs.h"
 
 namespace troupe::etcd {
 
+class Authenticator;
+class PasswordChecker;
 class RecipeRunner;
 
 // An admitted call. It is valid until the handler returns.
@@ -29,10 +35,33 @@ struct EtcdCall {
   // Counts the queued renewals of all the node's KeepAlive streams.
   const std::shared_ptr<std::atomic<size_t>>& pending_renewals;
   RecipeRunner& recipes;
+  const Authenticator& authenticator;
+  PasswordChecker& passwords;
+
+  // For a request that writes, renews or revokes. It restricts a user with ranges to the leases of its own keys.
+  KeyspaceCaller writer() const;
 };
 
-// Finishes the call if it returns false.
-bool ParseRequest(const EtcdCall& call, const std::string& bytes, google::protobuf::MessageLite& request);
+KeyspaceCaller WriterIn(const std::string& keyspace, const Principal& principal);
+
+// Whether a user with ranges may read and write these keys. A denial is audited.
+bool AllowsKeys(AccessControl& access, std::string_view operation, const Principal& principal, const KeyNeeds& needs);
+
+// Only for a request that names no key. Finishes the call if it returns false.
+bool ParseUnchecked(const EtcdCall& call, const std::string& bytes, google::protobuf::MessageLite& request);
+
+// Also checks the request's keys against the caller's ranges. Finishes the call if it returns false.
+template <typename Request>
+bool ParseRequest(const EtcdCall& call, const std::string& bytes, Request& request) {
+  if (!ParseUnchecked(call, bytes, request)) return false;
+  if (!call.principal.user->IsLimitedToRanges()) return true;
+  if (AllowsKeys(call.backend.access, call.operation.name, call.principal, KeyNeedsOf(request))) return true;
+  absl::Status refusal;
+  // As in etcd, a malformed request is reported as such, whoever sends it.
+  if constexpr (requires { Validate(request); }) refusal = Validate(request);
+  call.rpc->Finish(refusal.ok() ? kPermissionDenied() : refusal);
+  return false;
+}
 
 // A call without a deadline gets the longest time, because Kubernetes sets none for its largest lists.
 Duration TimeoutFor(const EtcdCall& call);
@@ -46,10 +75,32 @@ auto ReplyWithHeader(std::shared_ptr<RpcCall> rpc, Response response) {
   };
 }
 
+// The service's side of a bidirectional stream.
+class EtcdStream {
+ public:
+  virtual ~EtcdStream() = default;
+
+  // `principal` is the caller as of this message, since its ranges may have grown since the stream began.
+  virtual void Take(const std::string& message, const Principal& principal) = 0;
+  virtual void CallerEnded() = 0;
+};
+
+// What a caller needs for a method, besides the keys that its request names.
+enum class MethodNeeds {
+  kNothing,
+  kLoginUnderTls,  // as in etcd, an anonymous caller may use it; but not if the node requires TLS
+  kRead,           // a keyspace
+  kWrite,          // a keyspace that is not read-only
+  // The same two for methods about the whole keyspace, which a user with ranges may not call.
+  kReadAll,
+  kWriteAll,
+  kRoot,
+};
+
 struct EtcdMethod {
-  std::optional<AccessKind> needs;  // without it, anyone may call
+  MethodNeeds needs;
   void (*serve)(const EtcdCall&, const std::string& request) = nullptr;
-  std::unique_ptr<RpcStream> (*open)(const EtcdCall&) = nullptr;  // in place of `serve`, for a stream
+  std::unique_ptr<EtcdStream> (*open)(const EtcdCall&) = nullptr;  // in place of `serve`, for a stream
   RpcMethod options = {};
   AccessRule::Audit audit = AccessRule::Audit::kDenials;
 };

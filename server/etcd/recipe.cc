@@ -63,7 +63,7 @@ void RecipeRunner::AwaitNone(Duration timeout) {
 }
 
 Recipe::Recipe(const EtcdCall& call)
-    : runner_(call.recipes), service_(call.backend.node.etcd()), keyspace_(call.keyspace), rpc_(call.rpc) {}
+    : runner_(call.recipes), service_(call.backend.node.etcd()), caller_(call.writer()), rpc_(call.rpc) {}
 
 void Recipe::AwaitEvent(const std::vector<etcdserverpb::WatchCreateRequest>& watches,
                         const std::function<void(int64_t)>& then) {
@@ -75,7 +75,8 @@ void Recipe::AwaitEvent(const std::vector<etcdserverpb::WatchCreateRequest>& wat
     if (revision.status() == kTooManyRequests()) return rpc_->Finish(revision.status());
     RetryOrFail(revision.status(), [then] { then(0); });
   });
-  watch_ = service_.Watch(keyspace_, rpc_->requires_leader(), std::make_shared<FirstEventSink>(runner_.loop_, resume));
+  watch_ = service_.Watch(caller_.keyspace, rpc_->requires_leader(),
+                          std::make_shared<FirstEventSink>(runner_.loop_, resume));
   for (const etcdserverpb::WatchCreateRequest& watch : watches) {
     etcdserverpb::WatchRequest request;
     *request.mutable_create_request() = watch;

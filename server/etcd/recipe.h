@@ -75,7 +75,7 @@ class Recipe : public std::enable_shared_from_this<Recipe> {
   static bool MayPass(const absl::Status& error);
 
   EtcdService& service() const { return service_; }
-  const std::string& keyspace() const { return keyspace_; }
+  const KeyspaceCaller& caller() const { return caller_; }
   RpcCall& rpc() const { return *rpc_; }
 
  private:
@@ -83,7 +83,7 @@ class Recipe : public std::enable_shared_from_this<Recipe> {
 
   RecipeRunner& runner_;
   EtcdService& service_;
-  const std::string keyspace_;
+  const KeyspaceCaller caller_;
   const std::shared_ptr<RpcCall> rpc_;
   std::shared_ptr<bool> steps_ = std::make_shared<bool>();  // pending steps refer to it
   std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> watch_;

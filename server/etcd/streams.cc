@@ -25,14 +25,19 @@ constexpr Capacity kQueuedRenewals{.what = "queued etcd lease renewals",
 
 absl::Status UnparsableMessage() { return absl::InvalidArgumentError("a request of this stream cannot be parsed"); }
 
-class EtcdWatchCall final : public RpcStream {
+class EtcdWatchCall final : public EtcdStream {
  public:
   explicit EtcdWatchCall(const EtcdCall& call)
       : rpc_(call.rpc),
-        session_(
-            call.backend.node.etcd().Watch(call.keyspace, rpc_->requires_leader(), std::make_shared<CallSink>(rpc_))) {}
+        access_(call.backend.access),
+        operation_(call.operation.name),
+        principal_(call.principal),
+        session_(call.backend.node.etcd().Watch(call.keyspace, rpc_->requires_leader(),
+                                                std::make_shared<CallSink>(rpc_),
+                                                [this](const KeyBounds& keys) { return MayWatch(keys); })) {}
 
-  void Take(const std::string& message) override {
+  void Take(const std::string& message, const Principal& principal) override {
+    principal_ = principal;
     etcdserverpb::WatchRequest request;
     if (!request.ParseFromString(message)) return rpc_->Finish(UnparsableMessage());
     session_->Receive(std::move(request));
@@ -40,7 +45,14 @@ class EtcdWatchCall final : public RpcStream {
   void CallerEnded() override {}
 
  private:
+  bool MayWatch(const KeyBounds& keys) const {
+    return !principal_.user->IsLimitedToRanges() || AllowsKeys(access_, operation_, principal_, {.read = {keys}});
+  }
+
   const std::shared_ptr<RpcCall> rpc_;
+  AccessControl& access_;
+  const std::string_view operation_;
+  Principal principal_;  // as of the latest message
   const std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> session_;
 };
 
@@ -48,10 +60,10 @@ class EtcdWatchCall final : public RpcStream {
 class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
  public:
   explicit KeepAliveQueue(const EtcdCall& call)
-      : service_(call.backend.node.etcd()), rpc_(call.rpc), keyspace_(call.keyspace), of_node_(call.pending_renewals) {}
+      : service_(call.backend.node.etcd()), rpc_(call.rpc), of_node_(call.pending_renewals), caller_(call.writer()) {}
   ~KeepAliveQueue() { *of_node_ -= queued_.size(); }
 
-  void Add(const std::string& message) {
+  void Add(const std::string& message, const Principal& principal) {
     etcdserverpb::LeaseKeepAliveRequest request;
     {
       MutexLock lock(mutex_);
@@ -59,6 +71,7 @@ class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
       kQueuedRenewals.Report(queued_.size(), kMaxRenewalsOfStream);
       kQueuedRenewals.Report(*of_node_, kMaxRenewalsOfNode);
       if (queued_.size() >= kMaxRenewalsOfStream || *of_node_ >= kMaxRenewalsOfNode) return End(kTooManyRequests());
+      caller_ = WriterIn(caller_.keyspace, principal);
       queued_.push_back(request.id());
       ++*of_node_;
     }
@@ -78,6 +91,7 @@ class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
 
   void StartBatch() {
     std::vector<etcdserverpb::LeaseKeepAliveRequest> batch;
+    KeyspaceCaller caller = "";
     {
       MutexLock lock(mutex_);
       if (in_flight_ > 0 || ended_ || rpc_->gone()) return;
@@ -85,13 +99,14 @@ class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
       for (; !queued_.empty() && batch.size() < kRenewalsAtOnce; queued_.pop_front()) {
         batch.emplace_back().set_id(queued_.front());
       }
+      caller = caller_;
       *of_node_ -= batch.size();
       in_flight_ = batch.size();
       results_ = std::vector<RenewalResult>(batch.size());
     }
     for (size_t i = 0; i < batch.size(); ++i) {
       service_.LeaseKeepAlive(
-          keyspace_, std::move(batch[i]), kDefaultTimeout,
+          caller, std::move(batch[i]), kDefaultTimeout,
           [self = shared_from_this(), i](RenewalResult result) { self->OnResult(i, std::move(result)); });
     }
   }
@@ -116,9 +131,9 @@ class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
 
   EtcdService& service_;
   const std::shared_ptr<RpcCall> rpc_;
-  const std::string keyspace_;
   const std::shared_ptr<std::atomic<size_t>> of_node_;
   Mutex mutex_;
+  KeyspaceCaller caller_ TROUPE_GUARDED_BY(mutex_);  // as of the latest message
   std::deque<int64_t> queued_ TROUPE_GUARDED_BY(mutex_);
   std::vector<RenewalResult> results_ TROUPE_GUARDED_BY(mutex_);
   size_t in_flight_ TROUPE_GUARDED_BY(mutex_) = 0;
@@ -126,11 +141,11 @@ class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
   bool ended_ TROUPE_GUARDED_BY(mutex_) = false;
 };
 
-class EtcdKeepAliveCall final : public RpcStream {
+class EtcdKeepAliveCall final : public EtcdStream {
  public:
   explicit EtcdKeepAliveCall(const EtcdCall& call) : queue_(std::make_shared<KeepAliveQueue>(call)) {}
 
-  void Take(const std::string& message) override { queue_->Add(message); }
+  void Take(const std::string& message, const Principal& principal) override { queue_->Add(message, principal); }
   void CallerEnded() override { queue_->HalfClose(); }
 
  private:
@@ -139,9 +154,9 @@ class EtcdKeepAliveCall final : public RpcStream {
 
 }  // namespace
 
-std::unique_ptr<RpcStream> OpenWatchStream(const EtcdCall& call) { return std::make_unique<EtcdWatchCall>(call); }
+std::unique_ptr<EtcdStream> OpenWatchStream(const EtcdCall& call) { return std::make_unique<EtcdWatchCall>(call); }
 
-std::unique_ptr<RpcStream> OpenKeepAliveStream(const EtcdCall& call) {
+std::unique_ptr<EtcdStream> OpenKeepAliveStream(const EtcdCall& call) {
   return std::make_unique<EtcdKeepAliveCall>(call);
 }
 

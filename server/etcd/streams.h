@@ -9,10 +9,10 @@
 namespace troupe::etcd {
 
 // It goes on after a half-close.
-std::unique_ptr<RpcStream> OpenWatchStream(const EtcdCall& call);
+std::unique_ptr<EtcdStream> OpenWatchStream(const EtcdCall& call);
 
 // Replies in the order of the requests. It ends at the first error, or after a half-close with the last reply.
-std::unique_ptr<RpcStream> OpenKeepAliveStream(const EtcdCall& call);
+std::unique_ptr<EtcdStream> OpenKeepAliveStream(const EtcdCall& call);
 
 }  // namespace troupe::etcd
 

@@ -266,12 +266,13 @@ void TroupeNode::StartMessaging(Random random) {
 
 void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::shared_ptr<std::atomic<bool>> leads_map) {
   const NodeIdentity identity = cluster_.self();
-  const NodeProfile self{.id = identity.id,
-                         .name = identity.name,
-                         .zone = env.placement.zone,
-                         .storage = env.placement.storage,
-                         .directory_format = env.format,
-.etcd = env.etcd_address.empty() ? EtcdAddresses() : EtcdAddresses{env.etcd_address, identity.address}};
+  const NodeProfile self{
+      .id = identity.id,
+      .name = identity.name,
+      .zone = env.placement.zone,
+      .storage = env.placement.storage,
+      .directory_format = env.format,
+      .etcd = env.etcd_address.empty() ? EtcdAddresses() : EtcdAddresses{env.etcd_address, identity.address}};
   placement_ = system_->Spawn<Placement>(SpawnOptions{},
                                          PlacementHost{.cluster = cluster_,
                                                        .writer = env.disk.writer,

@@ -101,7 +101,7 @@ struct Env {
   StoreBudget budget = {};
   // The node follows the users only if it has TLS or etcd's API, since no other node authenticates callers.
   bool tls = false;
-  std::string etcd_address = {};  // the advertised HOST:PORT of etcd's API; empty if that is off
+  std::string etcd_address = {};                  // the advertised HOST:PORT of etcd's API; empty if that is off
   RandomBytes secure_random = SecureRandomBytes;  // for tokens
   GossipSettings gossip = {};
   Probation probation = {};

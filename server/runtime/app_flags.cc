@@ -38,6 +38,11 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
                                        "--pin-threads",
                                        "--etcd-listen",
                                        "--etcd-advertise",
+                                       "--etcd-tls-cert",
+                                       "--etcd-tls-key",
+                                       "--etcd-tls-ca",
+                                       "--http-tls-cert",
+                                       "--http-tls-key",
                                        "--peer-transport",
                                        "--keep-cluster",
                                        "--reinitialize"};

@@ -4,7 +4,6 @@
 
 #include <iostream>
 #include <map>
-#include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -43,10 +42,13 @@ std::string ProductionLines(const NodeConfig& config, const NodeRuntime& runtime
                       runtime.resources().memory_bytes >> 20, " MiB of memory\n");
 }
 
-std::string WarningLines(const NodeConfig& config) {
-  const std::optional<Problem> warning = TlsModeWarning(config);
-  return warning.has_value() ? absl::StrCat("  warning  ", warning->summary, ";\n           ", warning->remedy, "\n")
-                             : "";
+std::string WarningLines(const NodeConfig& config, NodeRuntime& runtime) {
+  std::string lines;
+  for (const TlsFinding& finding : AssessExposure(config, EtcdAuthEnabled(runtime.node().auth().policy()))) {
+    if (finding.level == TlsFinding::Level::kFine) continue;
+    absl::StrAppend(&lines, "  warning  ", finding.text.summary, ";\n           ", finding.text.remedy, "\n");
+  }
+  return lines;
 }
 
 std::string ExampleCommand(const NodeConfig& config, const std::string& listening, const std::string& advertised) {
@@ -83,7 +85,7 @@ void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app)
   const size_t replicas = stored.size() - stored.count(kMapShard);
   const std::string& address = runtime.address();
   const std::string http = runtime.http_address();
-  const char* scheme = TlsModeOf(config) == TlsMode::kOff ? "http" : "https";
+  const char* scheme = TlsModeOf(config) == TlsMode::kOff && config.http_tls_cert.empty() ? "http" : "https";
   const char* how = !directory.founded() ? "" : directory.founder() ? "  (bootstrapped now)" : "  (joined now)";
   const std::string actors = AppActorNames(app);
   std::cout << "troupe-node " << kProductVersion << "\n"
@@ -94,7 +96,7 @@ void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app)
             << (actors.empty() ? "" : absl::StrCat("  actors   ", actors, "\n")) << "  gRPC     " << address
             << (self.address == address ? "" : absl::StrCat("  (other nodes call ", self.address, ")")) << "\n"
             << "  console  " << (http.empty() ? "off" : absl::StrCat(scheme, "://", http, "/")) << "\n"
-            << EtcdLine(runtime.etcd_address()) << ProductionLines(config, runtime) << WarningLines(config)
+            << EtcdLine(runtime.etcd_address()) << ProductionLines(config, runtime) << WarningLines(config, runtime)
             << "  try      " << ExampleCommand(config, address, self.address) << "\n"
             << "ready\n"
             << std::flush;

@@ -72,6 +72,11 @@ std::string RandomId() {
   return id;
 }
 
+etcd::PortTls EtcdPortTlsOf(const NodeConfig& config) {
+  if (config.etcd_tls_cert.empty()) return etcd::PortTls::kOfNode;
+  return config.etcd_tls_ca.empty() ? etcd::PortTls::kOwnCertificate : etcd::PortTls::kOwnCa;
+}
+
 std::string MachineName() {
   char name[256] = "localhost";
   gethostname(name, sizeof(name) - 1);
@@ -110,24 +115,17 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
 }
 
 absl::Status NodeRuntime::LoadTls() {
-  const NodeConfig& config = options_.config;
-  if (access_.mode() != TlsMode::kOff) {
-    absl::StatusOr<std::shared_ptr<TlsContext>> tls = TlsContext::Load({.certificate = config.tls_cert,
-                                                                        .key = config.tls_key,
-                                                                        .ca = config.tls_ca,
-                                                                        .node_name = config.name,
-                                                                        .mode = access_.mode()});
-    if (!tls.ok()) return tls.status();
-    tls_ = *std::move(tls);
-  }
-  tls_monitor_ = std::make_unique<TlsMonitor>(config, tls_);
+  absl::StatusOr<NodeTls> tls = NodeTls::Load(options_.config);
+  if (!tls.ok()) return tls.status();
+  tls_ = *std::move(tls);
+  tls_monitor_ = std::make_unique<TlsMonitor>(options_.config, tls_.All());
   return absl::OkStatus();
 }
 
 absl::Status NodeRuntime::Listen() {
   transport_.SetMaxQueuedBytes(budgets_.lane_queue_bytes);
-  transport_.SetTls(tls_);
-  bootstrap_.SetTls(tls_);
+  transport_.SetTls(tls_.node);
+  bootstrap_.SetTls(tls_.node);
   if (options_.config.peer_transport == "grpc") {
     DialWithGrpc(transport_, options_.grpc_lanes.value_or(DefaultGrpcLanes()));
   }
@@ -144,7 +142,8 @@ absl::Status NodeRuntime::Listen() {
 
 absl::Status NodeRuntime::ListenForEtcd() {
   if (options_.config.etcd_listen.empty()) return absl::OkStatus();
-  etcd_ = std::make_unique<etcd::EtcdServer>(etcd::EtcdServerOptions{.tls = tls_,
+  etcd_ = std::make_unique<etcd::EtcdServer>(etcd::EtcdServerOptions{.tls = tls_.etcd,
+                                                                     .tls_source = EtcdPortTlsOf(options_.config),
                                                                      .limits = budgets_.etcd_rpc,
                                                                      .http_buffer_bytes = budgets_.http_buffer_bytes,
                                                                      .loops = threads_.rpc_loops});
@@ -164,7 +163,7 @@ absl::Status NodeRuntime::ListenForHttp() {
   if (host_port.ok() && host_port->empty()) return absl::OkStatus();
   const Door::Budget budget{budgets_.http_buffer_bytes, budgets_.actor_call_bytes};
   absl::StatusOr<std::unique_ptr<Door>> http =
-      host_port.ok() ? Door::Open(*host_port, access_, tls_, config.websocket_origins, budget)
+      host_port.ok() ? Door::Open(*host_port, access_, tls_.http, config.websocket_origins, budget)
                      : absl::StatusOr<std::unique_ptr<Door>>(host_port.status());
   if (!http.ok() && !config.http.empty()) return http.status();
   LOG_IF(WARNING, !http.ok()) << "no console and no metrics: " << http.status().message()
@@ -274,7 +273,8 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .save_format = [&directory](uint32_t format) { return directory.RaiseFormat(format); },
           .decommissioned = [this] { OnDecommissioned(); },
           .budget = budgets_.store,
-          .tls = tls_ != nullptr,
+          .tls = tls_.node != nullptr,
+          .etcd_address = etcd_ == nullptr ? "" : AdvertisedEtcdAddress(config, etcd_address(), advertised),
           .gossip = GossipOf(config),
           .probation = files_.probation,
           .save_probation = std::bind_front(WriteProbation, std::cref(directory))});
@@ -285,7 +285,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
                           std::make_shared<SessionBudget>(budgets_.sessions)});
   access_.SetPolicySource(node_->auth().policy());
   disk_monitor_->ReportTo(*node_);
-  tls_monitor_->ReportTo(node_->health());
+  tls_monitor_->ReportTo(node_->health(), node_->auth().policy());
 }
 
 DiskRoom NodeRuntime::RunMonitors() {
@@ -340,9 +340,9 @@ absl::Status NodeRuntime::Serve() {
   const auto backup_bytes = [this] { return backup_size_.bytes(); };
   const auto disk_report = [disk = files_.disk.get()] { return disk->last_report(); };
   const MethodStats* etcd_requests = etcd_ == nullptr ? nullptr : &etcd_->stats();
-  const NodeParts parts{*node_,           transport_, executor_,       files_.disk->disk(),
-                        disk_report,      tls_.get(), access_.audit(), *websocket_,
-                        tracing_.stats(), *api_,      etcd_requests,   backup_bytes};
+  const NodeParts parts{*node_,           transport_,      executor_,       files_.disk->disk(),
+                        disk_report,      tls_.node.get(), access_.audit(), *websocket_,
+                        tracing_.stats(), *api_,           etcd_requests,   backup_bytes};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   if (etcd_ != nullptr) {

@@ -11,7 +11,6 @@
 #include "absl/status/status.h"
 #include "actor/base/mutex.h"
 #include "actor/executor/thread_executor.h"
-#include "cluster/tls/tls_context.h"
 #include "cluster/transport/tcp_transport.h"
 #include "server/access/access_control.h"
 #include "server/etcd/etcd_server.h"
@@ -26,6 +25,7 @@
 #include "server/runtime/limit_monitor.h"
 #include "server/runtime/node_files.h"
 #include "server/runtime/node_options.h"
+#include "server/runtime/node_tls.h"
 #include "server/runtime/node_tracing.h"
 #include "server/runtime/pinning.h"
 #include "server/runtime/resources.h"
@@ -123,7 +123,7 @@ class NodeRuntime {
   NodeFacts facts_;
 
   // Each uses those before it. The servers also use the node, but only until StopServing.
-  std::shared_ptr<TlsContext> tls_;  // null if TLS is off
+  NodeTls tls_;
   AccessControl access_{TlsModeOf(options_.config)};
   Bootstrap bootstrap_;
   TcpTransport transport_{threads_.transport_loops};

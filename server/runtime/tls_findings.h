@@ -2,19 +2,16 @@
 #ifndef TROUPE_SERVER_RUNTIME_TLS_FINDINGS_H_
 #define TROUPE_SERVER_RUNTIME_TLS_FINDINGS_H_
 
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/time/time.h"
 #include "cluster/health/health.h"
 #include "cluster/tls/tls_context.h"
+#include "kvstore/auth/policy_source.h"
 #include "server/config/node_config.h"
 
 namespace troupe {
-
-// The warning for plaintext beyond loopback, or for transitional mode.
-std::optional<Problem> TlsModeWarning(const NodeConfig& config);
 
 struct TlsFinding {
   enum class Level { kFine, kWarning, kProblem };
@@ -28,6 +25,14 @@ struct TlsFinding {
 // Returns one finding each for the certificate, the CA and the reload. A certificate draws a warning in its last 30
 // days or the last quarter of its lifetime, whichever is shorter, and is a problem once it has expired.
 std::vector<TlsFinding> AssessTls(const TlsState& state, const std::string& node, absl::Time now);
+// The same for a client port's own files. `port_flags` is as in TlsOptions.
+std::vector<TlsFinding> AssessPortTls(const TlsState& state, const std::string& port_flags, const std::string& node,
+                                      absl::Time now);
+
+// Warns of open ports, and of each setting that could look like more protection than it is.
+std::vector<TlsFinding> AssessExposure(const NodeConfig& config, bool etcd_auth_enabled);
+// False until the node has loaded its users.
+bool EtcdAuthEnabled(const PolicySource& policy);
 
 }  // namespace troupe
 

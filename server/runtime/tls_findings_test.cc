@@ -54,7 +54,10 @@ TEST(TlsFindingsTest, TheCertificateTheCaAndTheReloadAreAssessedSeparately) {
 }
 
 TEST(TlsFindingsTest, PlaintextWarnsBeyondLoopbackAndTransitionalModeEverywhere) {
-  const auto warning = [](const NodeConfig& config) { return TlsModeWarning(config).value_or(Problem()).summary; };
+  const auto warning = [](const NodeConfig& config) {
+    const TlsFinding finding = AssessExposure(config, /*etcd_auth_enabled=*/false).at(0);
+    return finding.level == TlsFinding::Level::kFine ? "" : finding.text.summary;
+  };
   for (const char* listen : {"127.0.0.1:1", "[::1]:1", "localhost:1"}) EXPECT_EQ(warning({.listen = listen}), "");
   for (const char* listen : {"0.0.0.0:1", "[::]:1", "10.0.0.1:1", "db1:1"}) {
     EXPECT_THAT(warning({.listen = listen}), StartsWith("TLS is off"));

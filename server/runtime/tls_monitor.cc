@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/time/clock.h"
-#include "server/runtime/tls_findings.h"
 
 namespace troupe {
 namespace {
@@ -13,9 +12,10 @@ constexpr std::chrono::seconds kReloadInterval(1);
 
 }  // namespace
 
-TlsMonitor::TlsMonitor(const NodeConfig& config, std::shared_ptr<TlsContext> tls)
-    : node_(config.name), mode_warning_(TlsModeWarning(config)), tls_(std::move(tls)) {
-  if (tls_ != nullptr) thread_ = std::thread([this] { Run(); });
+TlsMonitor::TlsMonitor(NodeConfig config, std::vector<std::shared_ptr<TlsContext>> contexts)
+    : config_(std::move(config)), contexts_(std::move(contexts)) {
+  // The warnings about etcd's port change when its authentication is enabled.
+  if (!contexts_.empty() || !config_.etcd_listen.empty()) thread_ = std::thread([this] { Run(); });
 }
 
 TlsMonitor::~TlsMonitor() {
@@ -27,11 +27,11 @@ TlsMonitor::~TlsMonitor() {
   if (thread_.joinable()) thread_.join();
 }
 
-void TlsMonitor::ReportTo(Health& health) {
+void TlsMonitor::ReportTo(Health& health, const PolicySource& policy) {
   const MutexLock lock(mutex_);
   health_ = &health;
-  if (mode_warning_.has_value()) health.Warn("TLS mode", *mode_warning_);
-  if (tls_ != nullptr) ReportFindings();
+  policy_ = &policy;
+  ReportFindings();
 }
 
 void TlsMonitor::Run() {
@@ -39,14 +39,23 @@ void TlsMonitor::Run() {
   while (!stop_requested_.WaitFor(mutex_, kReloadInterval, [this]() TROUPE_REQUIRES(mutex_) { return stopping_; })) {
     {
       const MutexUnlock unlock(mutex_);
-      tls_->Reload();
+      for (const std::shared_ptr<TlsContext>& context : contexts_) context->Reload();
     }
     ReportFindings();
   }
 }
 
 void TlsMonitor::ReportFindings() {
-  for (const auto& [subject, level, text] : AssessTls(tls_->state(), node_, absl::Now())) {
+  if (policy_ != nullptr) Report(AssessExposure(config_, EtcdAuthEnabled(*policy_)));
+  for (const std::shared_ptr<TlsContext>& context : contexts_) {
+    const TlsOptions& options = context->options();
+    Report(options.is_for_client_port() ? AssessPortTls(context->state(), options.port_flags, config_.name, absl::Now())
+                                        : AssessTls(context->state(), config_.name, absl::Now()));
+  }
+}
+
+void TlsMonitor::Report(const std::vector<TlsFinding>& findings) {
+  for (const auto& [subject, level, text] : findings) {
     switch (level) {
       case TlsFinding::Level::kFine:
         health_->EndWarning(subject, text.summary);

@@ -158,8 +158,8 @@ class RandomClient {
   }
 
   template <typename Request, typename Response, typename Then>
-  void Call(void (EtcdService::*method)(const std::string&, Request, Duration, Done<Response>), const Request& request,
-            Then then, const std::string& value = "") {
+  void Call(void (EtcdService::*method)(const etcd::KeyspaceCaller&, Request, Duration, Done<Response>),
+            const Request& request, Then then, const std::string& value = "") {
     (service_->*method)(etcd::kDefaultKeyspace, request, kCallTimeout, Begin<Response>(then, value));
   }
 

@@ -7,8 +7,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
-#include "clients/cpp/auth_api.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/encoding.h"
 #include "support/text.h"
@@ -36,13 +34,6 @@ bool NamesRegularFile(const std::string& argument) {
   return argument != "-" && stat(argument.c_str(), &info) == 0 && S_ISREG(info.st_mode);
 }
 
-void NoteLeftOut(Printer& print, const etcd::SnapshotSummary::Names& names, const char* one, const char* many) {
-  if (names.count == 0) return;
-  const auto quote = [](std::string* out, const std::string& name) { *out += Quoted(name, kMaxShownValueBytes); };
-  print.Note(absl::StrCat("note: leaving out ", Counted(names.count, one, many), " of etcd: ",
-                          absl::StrJoin(names.first, ", ", quote), names.count > names.first.size() ? ", ..." : ""));
-}
-
 }  // namespace
 
 absl::Status EtcdSnapshotSource::Open(std::istream& in) {
@@ -63,17 +54,6 @@ absl::Status EtcdSnapshotSource::Open(std::istream& in) {
         "writes; prefer that of `etcdctl snapshot save`");
   }
   return WithDamageRemedy(reader_.status());
-}
-
-absl::Status EtcdSnapshotSource::CheckAccessControl() const {
-  NoteLeftOut(call_.print, summary().users, "user", "users");
-  NoteLeftOut(call_.print, summary().roles, "role", "roles");
-  if (!summary().auth_enabled || call_.invocation.Has("--allow-unprotected")) return absl::OkStatus();
-  const auto identity = call_.auth->WhoAmI(call_.invocation.settings.timeout);
-  if (!identity.ok() || identity->tls_mode() == "required") return identity.status();
-  return absl::FailedPreconditionError(
-      "etcd required authentication, but this cluster does not, so anybody could read and write these keys; nothing "
-      "was imported; make the nodes require TLS, or add --allow-unprotected");
 }
 
 absl::Status EtcdSnapshotSource::ReadKeys(const std::function<absl::Status(ImportRecord)>& take) const {

@@ -31,9 +31,6 @@ class EtcdSnapshotSource {
   absl::Status Open(std::istream& in);
 
   const etcd::SnapshotSummary& summary() const { return reader_->summary(); }
-  // Fails if the cluster would serve anybody the keys that etcd protected. Names the users and roles, which stay
-  // behind.
-  absl::Status CheckAccessControl() const;
   // Calls `take` with each key, which may be beyond Troupe's limits, and stops with its first error.
   absl::Status ReadKeys(const std::function<absl::Status(ImportRecord)>& take) const;
 

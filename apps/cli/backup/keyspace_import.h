@@ -30,11 +30,13 @@ class KeyspaceImport {
   absl::Status Write(const std::vector<ImportRecord>& keys);
   absl::Status Open(int64_t etcd_revision);
 
+  absl::Status CreateOnce();
   bool created() const { return creation_id_ != 0; }
+  const std::string& name() const { return name_; }
+  Patience& patience() { return patience_; }
 
  private:
   absl::Status Load(keyspace::v1::LoadKeyspaceRequest request);
-  absl::Status CreateOnce();
   absl::Status RemoveUnfinished();
 
   const CommandCall call_;

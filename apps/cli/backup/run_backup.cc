@@ -351,6 +351,22 @@ absl::Status CheckRolesFit(const BackupReader::SystemRows& rows, uint32_t cluste
       "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or use --skip-users"));
 }
 
+// An earlier release would leave etcd's port open, and give each limited user its whole keyspace.
+absl::Status CheckEtcdUsersFit(const BackupReader::SystemRows& rows, uint32_t cluster_version) {
+  const auto is_too_new = [](const BackupApi::SystemRow& row) {
+    internal::v1::UserRow user;
+    if (row.key.starts_with("{auth}user/")) return user.ParseFromString(row.value) && user.has_etcd();
+    constexpr std::string_view kRolePrefix = "{auth}role/";
+    const bool is_etcd_role =
+        row.key.starts_with(kRolePrefix) && row.key.find('/', kRolePrefix.size()) != std::string::npos;
+    return is_etcd_role || row.key == "{auth}etcd";
+  };
+  if (cluster_version >= kEtcdAuthVersion || std::ranges::none_of(rows, is_too_new)) return absl::OkStatus();
+  return absl::AlreadyExistsError(
+      absl::StrCat("the backup has users or roles of etcd's API, which need cluster version ", kEtcdAuthVersion,
+                   "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or use --skip-users"));
+}
+
 ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const BackupReader::SystemRows& system_rows) {
   ProgressLine progress(call.print.console(), "restored");
   Patience patience(call, progress);
@@ -370,6 +386,7 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   if (fits.ok()) fits = actors.CheckCluster(status->cluster_version, AddsToCluster(call));
   if (fits.ok()) fits = keyspaces.CheckCluster(status->cluster_version, AddsToCluster(call));
   if (fits.ok()) fits = CheckRolesFit(system_rows, status->cluster_version);
+  if (fits.ok()) fits = CheckEtcdUsersFit(system_rows, status->cluster_version);
   const uint64_t key_and_actor_bytes = BytesOfFiles(restored.buckets()) + BytesOfFiles(restored.actors().files());
   RestoreSpace space(call, backup.manifest(), key_and_actor_bytes + keyspaces.selected_bytes());
   if (fits.ok()) fits = space.Reserve(patience);

@@ -14,6 +14,7 @@
 #include "apps/cli/backup/consul_json.h"
 #include "apps/cli/backup/etcd_json.h"
 #include "apps/cli/backup/etcd_snapshot_source.h"
+#include "apps/cli/backup/etcd_user_import.h"
 #include "apps/cli/backup/import_record.h"
 #include "apps/cli/backup/keyspace_import.h"
 #include "apps/cli/commands/command_call.h"
@@ -191,7 +192,9 @@ class ForeignImporter {
     values_plausible_ = true;
     EtcdSnapshotSource snapshot(call_);
     absl::Status status = snapshot.Open(in);
-    if (status.ok()) status = Written(snapshot.CheckAccessControl());
+    if (!status.ok()) return status;
+    status = Written(keyspace_.has_value() ? ImportEtcdUsers(call_, snapshot.summary(), *keyspace_)
+                                           : LeaveOutEtcdUsers(call_, snapshot.summary()));
     if (status.ok() && keyspace_.has_value()) {
       leases_ = snapshot.summary().leases.size();
       status = Written(keyspace_->WriteLeases(snapshot.summary().leases));
@@ -320,7 +323,7 @@ static ExitCode RunImport(CommandCall call) {
   if (format != "jsonl" && call.invocation.Has("--from-line")) {
     return UsageError(call, "--from-line is only for --format=jsonl");
   }
-  for (const char* flag : {"--allow-empty", "--allow-unprotected"}) {
+  for (const char* flag : {"--allow-empty", "--allow-unprotected", "--skip-users"}) {
     if (!etcd && call.invocation.Has(flag)) return UsageError(call, absl::StrCat(flag, " needs --format=etcd"));
   }
   for (const std::string& keyspace : call.invocation.ValuesOf("--keyspace")) {
@@ -365,8 +368,8 @@ Command DefineImport() {
                 {"--format", "NAME", "jsonl for an export (default), etcd or consul"},
                 {"--keyspace", "NAME", "etcd: create this keyspace for etcd's clients, and keep the keys' revisions"},
                 {"--allow-empty", "", "etcd: accept input that looks like that of --keys-only"},
-                {"--allow-unprotected", "",
-                 "etcd: accept a snapshot with authentication, although this cluster has none"}},
+                {"--skip-users", "", "etcd: leave out the snapshot's users and roles"},
+                {"--allow-unprotected", "", "etcd: import although the keys would need no login, or have no root"}},
       .summary = "write the keys from an export, from etcd or from Consul",
       .details =
           "FILE may be - for standard input. Existing keys are overwritten, so an import can be repeated.\n\n"
@@ -375,7 +378,7 @@ Command DefineImport() {
           "          strings key and value, and an optional ttl_ms. Versions are not preserved. Lines with\n"
           "          a lease are skipped, and unknown fields are ignored with a warning. The import stops\n"
           "          at the first invalid line.\n"
-          "  etcd    A snapshot of etcd, whose users are left out, or the output of:\n"
+          "  etcd    A snapshot of etcd, or the output of:\n"
           "          etcdctl get --prefix PREFIX -w json\n"
           "  consul  The output of: consul kv export PREFIX\n"
           "          Keys that Consul's sessions hold become permanent.\n\n"

@@ -31,7 +31,31 @@ std::string PermissionFlags(const auth::v1::Permissions& permissions) {
   return absl::StrJoin(flags, " ");
 }
 
-std::string RoleNames(const auth::v1::User& user) { return Escaped(absl::StrJoin(user.roles(), ",")); }
+// As the arguments of `etcdctl role grant-permission` that would grant them.
+std::string EtcdPermissionsText(const auth::v1::Role& role) {
+  return absl::StrJoin(role.etcd_permissions(), ", ", [](std::string* out, const auth::v1::EtcdPermission& permission) {
+    absl::StrAppend(out, permission.read() ? "read" : "", permission.write() ? "write" : "", " ",
+                    AsWord(permission.key()));
+    if (permission.range_end() == std::string(1, '\0')) {
+      absl::StrAppend(out, " --from-key");
+    } else if (!permission.range_end().empty()) {
+      absl::StrAppend(out, " ", AsWord(permission.range_end()));
+    }
+  });
+}
+
+// The roles of etcd's API appear as KEYSPACE/NAME, as in the list of roles.
+std::string RoleNames(const auth::v1::User& user) {
+  std::vector<std::string> names(user.roles().begin(), user.roles().end());
+  for (const std::string& role : user.etcd().roles()) names.push_back(absl::StrCat(user.keyspace().name(), "/", role));
+  return Escaped(absl::StrJoin(names, ","));
+}
+
+// Null if the user has nothing of etcd's Auth service to remark on.
+const char* EtcdAccountRemark(const auth::v1::EtcdAccount& account) {
+  if (!account.limited()) return account.has_password() ? "(has an etcd password)" : nullptr;
+  return account.has_password() ? "(etcd user with a password)" : "(etcd user)";
+}
 
 // As the value of --keyspace.
 std::string KeyspaceAccessText(const auth::v1::KeyspaceAccess& keyspace) {
@@ -79,9 +103,28 @@ std::string PermissionsJson(const auth::v1::Permissions& permissions) {
   return json.Bool("monitor", permissions.monitor()).Bool("admin", permissions.admin()).ToString();
 }
 
+// Keys are bytes, so they are in base64, as in etcd's own JSON.
+std::string EtcdPermissionsJson(const auth::v1::Role& role) {
+  std::vector<std::string> permissions;
+  for (const auth::v1::EtcdPermission& permission : role.etcd_permissions()) {
+    JsonObject json;
+    json.Text("key_base64", absl::Base64Escape(permission.key()))
+        .Text("range_end_base64", absl::Base64Escape(permission.range_end()));
+    permissions.push_back(json.Bool("read", permission.read()).Bool("write", permission.write()).ToString());
+  }
+  return JsonArray(permissions);
+}
+
+std::string EtcdAccountJson(const auth::v1::EtcdAccount& account) {
+  JsonObject json;
+  AddJsonStrings(json, "roles", account.roles());
+  return json.Bool("limited", account.limited()).Bool("has_password", account.has_password()).ToString();
+}
+
 std::string RoleJson(const auth::v1::Role& role) {
   JsonObject json;
   json.Text("name", role.name()).Raw("permissions", PermissionsJson(role.permissions()));
+  if (!role.etcd_permissions().empty()) json.Raw("etcd_permissions", EtcdPermissionsJson(role));
   return json.Bool("built_in", role.built_in()).ToString();
 }
 
@@ -89,6 +132,7 @@ std::string UserJson(const auth::v1::User& user) {
   JsonObject json;
   AddJsonStrings(json.Text("name", user.name()), "roles", user.roles());
   if (user.has_keyspace()) json.Raw("keyspace", KeyspaceAccessJson(user.keyspace()));
+  if (user.has_etcd()) json.Raw("etcd", EtcdAccountJson(user.etcd()));
   return json.Number("tokens", static_cast<uint64_t>(user.tokens_size())).Bool("built_in", user.built_in()).ToString();
 }
 
@@ -126,7 +170,8 @@ void PrintIdentity(Printer& print, const auth::v1::WhoAmIResponse& identity) {
 void PrintRoles(Printer& print, const auth::v1::ListRolesResponse& roles) {
   Table table({{"ROLE"}, {"PERMISSIONS"}});
   for (const auth::v1::Role& role : roles.roles()) {
-    AddAuthRow(print, table, RoleJson(role), {Escaped(role.name()), PermissionFlags(role.permissions())},
+    AddAuthRow(print, table, RoleJson(role),
+               {Escaped(role.name()), PermissionFlags(role.permissions()) + EtcdPermissionsText(role)},
                role.built_in() ? "(built in)" : nullptr);
   }
   table.Print(print);
@@ -140,7 +185,8 @@ void PrintUsers(Printer& print, const auth::v1::ListUsersResponse& users) {
   for (const auth::v1::User& user : users.users()) {
     std::vector<std::string> row = {Escaped(user.name()), RoleNames(user), absl::StrCat(user.tokens_size())};
     if (has_keyspaces) row.push_back(KeyspaceAccessText(user.keyspace()));
-    AddAuthRow(print, table, UserJson(user), std::move(row), user.built_in() ? "(built in)" : nullptr);
+    AddAuthRow(print, table, UserJson(user), std::move(row),
+               user.built_in() ? "(built in)" : EtcdAccountRemark(user.etcd()));
   }
   table.Print(print);
 }

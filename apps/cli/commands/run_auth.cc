@@ -81,10 +81,11 @@ bool HasKeyPrefixes(const auth::v1::Permissions& permissions) {
 // In etcd, such a role would confine the user.
 void NoteUnlimitedKeyspace(CommandCall call, const auth::v1::User& user, const auth::v1::Role& role) {
   const bool has_role = std::find(user.roles().begin(), user.roles().end(), role.name()) != user.roles().end();
-  if (!has_role || !user.has_keyspace() || !HasKeyPrefixes(role.permissions())) return;
+  if (!has_role || !user.has_keyspace() || user.etcd().limited() || !HasKeyPrefixes(role.permissions())) return;
   call.print.Note(absl::StrCat("note: the prefixes of role ", Escaped(role.name()),
                                " apply to native keys, and do not limit ", Escaped(user.name()), " in keyspace ",
-                               Escaped(user.keyspace().name()), "; use a keyspace for each prefix"));
+                               Escaped(user.keyspace().name()),
+                               "; for roles on ranges, create the user with `etcdctl user add`"));
 }
 
 // These two follow a change that has succeeded, so they ignore errors.
@@ -302,6 +303,8 @@ Command DefineAuth() {
               "A role holds permissions, and a user has roles. A client proves that it is a user with a\n"
               "certificate (see help certs) or a token. Users and roles can be prepared at any time, but they\n"
               "are enforced only when the nodes require TLS.\n\n"
+              "Users and roles that were made with etcdctl are listed too, and can be removed here. Such a role is\n"
+              "named KEYSPACE/NAME.\n\n"
               "Most flags may be repeated. A PREFIX has no wildcards, and an empty one matches everything.",
           .examples =
               "auth whoami\n"

@@ -45,11 +45,30 @@ inline constexpr EtcdError kNoLeader{absl::StatusCode::kUnavailable, "no leader"
 inline constexpr EtcdError kTimedOut{absl::StatusCode::kUnavailable, "request timed out"};
 inline constexpr EtcdError kInvalidAuthToken{absl::StatusCode::kUnauthenticated, "invalid auth token"};
 inline constexpr EtcdError kPermissionDenied{absl::StatusCode::kPermissionDenied, "permission denied"};
+inline constexpr EtcdError kInvalidAuthManagement{absl::StatusCode::kInvalidArgument, "invalid auth management"};
+inline constexpr EtcdError kRoleNameEmpty{absl::StatusCode::kInvalidArgument, "role name is empty"};
+inline constexpr EtcdError kPermissionNotGiven{absl::StatusCode::kInvalidArgument, "permission not given"};
+inline constexpr EtcdError kRootUserMissing{absl::StatusCode::kFailedPrecondition, "root user does not exist"};
+inline constexpr EtcdError kRootRoleMissing{absl::StatusCode::kFailedPrecondition, "root user does not have root role"};
+inline constexpr EtcdError kUserExists{absl::StatusCode::kFailedPrecondition, "user name already exists"};
+inline constexpr EtcdError kUserNotFound{absl::StatusCode::kFailedPrecondition, "user name not found"};
+inline constexpr EtcdError kRoleExists{absl::StatusCode::kFailedPrecondition, "role name already exists"};
+inline constexpr EtcdError kRoleNotFound{absl::StatusCode::kFailedPrecondition, "role name not found"};
+inline constexpr EtcdError kRoleNotGranted{absl::StatusCode::kFailedPrecondition, "role is not granted to the user"};
+inline constexpr EtcdError kPermissionNotGranted{absl::StatusCode::kFailedPrecondition,
+                                                 "permission is not granted to the role"};
 
 // These have no counterpart in etcd. Nodes identify them by text too, since release 0.5 sends nothing else.
 inline constexpr EtcdError kNoKeyspace{absl::StatusCode::kFailedPrecondition, "the keyspace does not exist"};
 inline constexpr EtcdError kKeyspaceClosed{absl::StatusCode::kUnavailable, "the keyspace is being restored or deleted"};
 inline constexpr EtcdError kKeyspaceReplaced{absl::StatusCode::kUnavailable, "the keyspace was deleted or restored"};
+
+// etcd's error for a failure of the router. Only kTimedOut leaves the outcome of a write unknown.
+inline absl::Status ToEtcdError(const absl::Status& routing) {
+  if (absl::IsUnavailable(routing)) return kNoLeader();
+  if (absl::IsResourceExhausted(routing)) return kTooManyRequests();
+  return absl::IsDeadlineExceeded(routing) || absl::IsUnknown(routing) ? kTimedOut() : routing;
+}
 
 // Whether a read that is repeated after a pause may succeed.
 inline bool IsTransientReadError(const absl::Status& error) {

@@ -267,6 +267,25 @@ absl::StatusOr<Evaluator::AttachedKeys> Evaluator::KeysOfLease(int64_t lease, co
   return ResultIfOk(status, attached);
 }
 
+absl::Status Evaluator::CheckKeysOfLease(int64_t lease, const KeyRangeSet& permitted) {
+  const auto check = [&](RowDraft& draft) {
+    const std::string attachments = draft.keys().Attachment(lease, "");
+    for (std::string from;;) {
+      std::optional<std::string> key;
+      draft.rows().Visit(attachments, {from}, [&key](std::string_view first, std::string_view) {
+        key = first;
+        return false;
+      });
+      if (!key.has_value()) return absl::OkStatus();
+      const KeyBounds* range = permitted.Find(*key);
+      if (range == nullptr) return kPermissionDenied();
+      if (range->end.empty()) return absl::OkStatus();
+      from = range->end;  // the lease's other keys in this range need no look
+    }
+  };
+  return Serve(check, lease);
+}
+
 absl::Status Evaluator::Compact(int64_t revision) {
   return Serve([&](RowDraft& draft) {
     if (revision <= LastCompaction(draft.head())) return kCompacted();

@@ -24,6 +24,7 @@
 #include "kvstore/etcd/model/row_batch.h"
 #include "kvstore/etcd/model/row_reader.h"
 #include "kvstore/etcd/model/rows.h"
+#include "kvstore/keyspace/key_range_set.h"
 
 namespace troupe::etcd {
 
@@ -57,6 +58,9 @@ class Evaluator {
     std::string next_key;  // empty unless the keys exceed kPageBytes
   };
   absl::StatusOr<AttachedKeys> KeysOfLease(int64_t lease, const std::string& from_key = {});
+  // kPermissionDenied if the lease has a key outside `permitted`. It reads at most one row for each range, and one
+  // more.
+  absl::Status CheckKeysOfLease(int64_t lease, const KeyRangeSet& permitted);
 
   absl::Status Compact(int64_t revision);
 

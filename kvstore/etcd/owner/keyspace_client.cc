@@ -11,12 +11,6 @@
 namespace troupe::etcd {
 namespace {
 
-absl::Status ToEtcdError(const absl::Status& routing) {
-  if (absl::IsUnavailable(routing)) return kNoLeader();
-  if (absl::IsResourceExhausted(routing)) return kTooManyRequests();
-  return absl::IsDeadlineExceeded(routing) || absl::IsUnknown(routing) ? kTimedOut() : routing;
-}
-
 template <typename Result>
 absl::StatusOr<Result> Decode(absl::StatusOr<ListenerAnswer> bytes, EtcdAnswer& answer, Result* (EtcdAnswer::*field)(),
                               bool etcd_errors = true) {

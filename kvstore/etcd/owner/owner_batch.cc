@@ -7,6 +7,7 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/evaluator.h"
 #include "kvstore/etcd/owner/keyspace_lifecycle.h"
+#include "kvstore/etcd/owner/lease_permission.h"
 #include "kvstore/etcd/owner/lease_takeovers.h"
 
 namespace troupe::etcd {
@@ -125,6 +126,7 @@ class BatchEvaluation {
     if (request.has_admin()) return lifecycle_.Change(request.admin(), existed_);
     if (!existed_ && env_.source.keyspace != kDefaultKeyspace) return kNoKeyspace();
     if (head_.closed() != EtcdHead::OPEN) return kKeyspaceClosed();
+    if (absl::Status allowed = CheckLeaseKeys(request, evaluator_); !allowed.ok()) return allowed;
     switch (request.request_case()) {
       case EtcdWrite::kPut:
         return keep(evaluator_.Put(request.put()));

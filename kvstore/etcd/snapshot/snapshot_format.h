@@ -7,7 +7,7 @@
 //   lease                  ID(8) -> EtcdLease
 //   meta                   each of kCompactionKeys -> ChangeKey
 //   auth                   authEnabled -> one byte
-//   authUsers, authRoles   name -> its password or permissions
+//   authUsers, authRoles   name -> EtcdStoredUser, EtcdStoredRole
 //
 // Read next: snapshot_reader.h, snapshot_writer.h.
 #ifndef TROUPE_KVSTORE_ETCD_SNAPSHOT_SNAPSHOT_FORMAT_H_

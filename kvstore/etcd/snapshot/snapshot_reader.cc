@@ -14,6 +14,7 @@ namespace {
 
 constexpr uint64_t kChecksumPieceBytes = 1 << 20;
 constexpr size_t kMaxListedNames = 100;
+constexpr size_t kMaxAuthEntryBytes = 2 << 20;
 
 // Takes 40 bytes for a key of any length.
 class SeenKeys {
@@ -63,10 +64,17 @@ bool IsPutAt(int64_t revision, const etcdserverpb::KeyValue& item) {
          item.create_revision() <= revision && item.version() >= 1 && item.version() <= kMaxLoadedRevision;
 }
 
-absl::Status ReadNames(const bolt::Reader& file, std::string_view bucket, SnapshotSummary::Names& names) {
-  return file.VisitBackwards(bucket, [&](std::string_view name, std::string_view) {
+// `bytes` counts the entries of both buckets.
+template <typename Entry>
+absl::Status ReadAuthEntries(const bolt::Reader& file, std::string_view bucket, SnapshotSummary::Names& names,
+                             std::vector<Entry>& entries, size_t& bytes) {
+  return file.VisitBackwards(bucket, [&](std::string_view name, std::string_view value) {
     if (++names.count > kMaxListedNames) names.first.pop_back();
     names.first.emplace(names.first.begin(), name);
+    bytes += sizeof(Entry) + name.size() + value.size();
+    if (bytes > kMaxAuthEntryBytes) return absl::OkStatus();
+    if (!ParseValue(value, entries.emplace_back())) return bolt::Damaged("a user or role is malformed");
+    entries.back().set_name(std::string(name));
     return absl::OkStatus();
   });
 }
@@ -148,8 +156,11 @@ absl::Status SnapshotReader::ReadAuth() {
     if (key == "authEnabled") summary_.auth_enabled = !value.starts_with('\0');
     return absl::OkStatus();
   });
-  status.Update(ReadNames(file_, kUsersBucket, summary_.users));
-  status.Update(ReadNames(file_, kRolesBucket, summary_.roles));
+  size_t bytes = 0;
+  status.Update(ReadAuthEntries(file_, kUsersBucket, summary_.users, summary_.stored_users, bytes));
+  status.Update(ReadAuthEntries(file_, kRolesBucket, summary_.roles, summary_.stored_roles, bytes));
+  std::ranges::reverse(summary_.stored_users);
+  std::ranges::reverse(summary_.stored_roles);
   return status;
 }
 

@@ -1,5 +1,5 @@
-// Reads the current keys and the leases of etcd's database, in bounded memory. Errors are those of bolt_reader.h, and
-// OUT_OF_RANGE for more leases than a keyspace takes.
+// Reads the current keys, the leases and the users of etcd's database, in bounded memory. Errors are those of
+// bolt_reader.h, and OUT_OF_RANGE for more leases than a keyspace takes.
 #ifndef TROUPE_KVSTORE_ETCD_SNAPSHOT_SNAPSHOT_READER_H_
 #define TROUPE_KVSTORE_ETCD_SNAPSHOT_SNAPSHOT_READER_H_
 
@@ -12,6 +12,7 @@
 #include "kvstore/etcd/snapshot/bolt_reader.h"
 #include "kvstore/etcd/snapshot/snapshot_format.h"
 #include "troupe/etcd/v3/etcd.pb.h"
+#include "troupe/internal/v1/etcd_rows.pb.h"
 
 namespace troupe::etcd {
 
@@ -28,6 +29,13 @@ struct SnapshotSummary {
   bool auth_enabled = false;
   Names users;
   Names roles;
+  // The entries themselves, as far as they fit 2 MiB, which is more than a cluster takes.
+  std::vector<internal::v1::EtcdStoredUser> stored_users;
+  std::vector<internal::v1::EtcdStoredRole> stored_roles;
+
+  bool has_all_users_and_roles() const {
+    return stored_users.size() == users.count && stored_roles.size() == roles.count;
+  }
 };
 
 class SnapshotReader {

@@ -1,0 +1,123 @@
+#include "kvstore/etcd/users/password_checker.h"
+
+#include <utility>
+
+#include "cluster/health/capacity.h"
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/users/password.h"
+
+namespace troupe::etcd {
+namespace {
+
+constexpr int kHashingThreads = 2;
+constexpr size_t kFingerprintKeyBytes = 32;
+constexpr Capacity kWaitingLogins{.what = "etcd logins that wait for a password check",
+                                  .remedy = "find the client with a wrong password in the audit log"};
+
+absl::Status CheckerClosed() { return absl::UnavailableError("this node is stopping: connect to another"); }
+
+}  // namespace
+
+PasswordChecker::PasswordChecker(Executor& executor, RandomBytes random)
+    : executor_(executor),
+      random_(std::move(random)),
+      // The key only keeps the fingerprints in a memory dump from being looked up in a prepared table.
+      fingerprint_key_(random_(kFingerprintKeyBytes).value_or("")) {}
+
+void PasswordChecker::Check(Login login, Done<std::string> done) {
+  std::string fingerprint = FingerprintOf(login);
+  if (std::optional<std::string> token = Recall(fingerprint)) return done(*std::move(token));
+  const std::string address = login.address;
+  auto check = [this, login = std::move(login), fingerprint = std::move(fingerprint)]() -> absl::StatusOr<std::string> {
+    if (login.abandoned()) return kTimedOut();
+    // When many clients start together, only the first of them needs a hash.
+    std::optional<std::string> token = Recall(fingerprint);
+    if (!token.has_value()) token = TokenOfPassword(login.stored, login.password);
+    if (!token.has_value()) return kAuthenticationFailed();
+    Remember(fingerprint, *token);
+    return *std::move(token);
+  };
+  Enqueue(address, {std::move(check), std::move(done)});
+}
+
+void PasswordChecker::Hash(std::string password, Done<std::string> done) {
+  auto hash = [this, password = std::move(password)] { return HashPassword(password, random_); };
+  Enqueue(/*address=*/"", {std::move(hash), std::move(done)});
+}
+
+void PasswordChecker::Close() {
+  ReleasableMutexLock lock(mutex_);
+  closed_ = true;
+  waiting_count_ = 0;
+  auto refused = std::exchange(waiting_, {});
+  lock.Unlock();
+  for (auto& [address, jobs] : refused) {
+    for (Job& job : jobs) job.done(CheckerClosed());
+  }
+}
+
+// A new password has a new token ID, so the fingerprints of the old one no longer match.
+std::string PasswordChecker::FingerprintOf(const Login& login) const {
+  return HmacSha256(fingerprint_key_, login.stored.token_id + '\0' + login.address + '\0' + login.password);
+}
+
+std::optional<std::string> PasswordChecker::Recall(const std::string& fingerprint) {
+  const MutexLock lock(mutex_);
+  const auto found = tokens_.find(fingerprint);
+  if (found == tokens_.end()) return std::nullopt;
+  return found->second;
+}
+
+void PasswordChecker::Remember(const std::string& fingerprint, const std::string& token) {
+  const MutexLock lock(mutex_);
+  if (!tokens_.emplace(fingerprint, token).second) return;
+  remembered_.push_back(fingerprint);
+  if (remembered_.size() <= kMaxRemembered) return;
+  tokens_.erase(remembered_.front());
+  remembered_.pop_front();
+}
+
+void PasswordChecker::Enqueue(const std::string& address, Job job) {
+  ReleasableMutexLock lock(mutex_);
+  const size_t of_address = waiting_.contains(address) ? waiting_.at(address).size() : 0;
+  kWaitingLogins.Report(waiting_count_, kMaxWaiting);
+  kWaitingLogins.Report(of_address, kMaxWaitingOfAddress);
+  absl::Status refusal;
+  if (closed_) {
+    refusal = CheckerClosed();
+  } else if (waiting_count_ >= kMaxWaiting || of_address >= kMaxWaitingOfAddress) {
+    refusal = kTooManyRequests();
+  } else if (busy_threads_ < kHashingThreads && executor_.RunInBackground([this] { RunJobs(); })) {
+    ++busy_threads_;
+  } else if (busy_threads_ == 0) {
+    refusal = kTooManyRequests();  // the executor has refused, so no thread would ever take the job
+  }
+  if (!refusal.ok()) {
+    lock.Unlock();
+    return job.done(refusal);
+  }
+  waiting_[address].push_back(std::move(job));
+  ++waiting_count_;
+}
+
+void PasswordChecker::RunJobs() {
+  while (std::optional<Job> job = TakeNextJob()) job->done(job->work());
+}
+
+std::optional<PasswordChecker::Job> PasswordChecker::TakeNextJob() {
+  const MutexLock lock(mutex_);
+  if (waiting_.empty()) {
+    --busy_threads_;
+    return std::nullopt;
+  }
+  auto next = waiting_.upper_bound(last_address_);
+  if (next == waiting_.end()) next = waiting_.begin();
+  last_address_ = next->first;
+  Job job = std::move(next->second.front());
+  next->second.pop_front();
+  if (next->second.empty()) waiting_.erase(next);
+  --waiting_count_;
+  return job;
+}
+
+}  // namespace troupe::etcd

@@ -1,0 +1,210 @@
+#include "kvstore/etcd/users/user_import.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/auth/auth_changes.h"
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/limits.h"
+#include "kvstore/etcd/model/validation.h"
+#include "kvstore/etcd/users/password.h"
+#include "kvstore/etcd/users/user_changes.h"
+#include "support/text.h"
+
+namespace troupe::etcd {
+namespace {
+
+using ImportRequest = auth::v1::ImportEtcdUsersRequest;
+
+constexpr size_t kMaxShownNameBytes = 100;
+constexpr char kNameRule[] = "a name has 1 to 64 printable characters, with no hyphen first and no space at either end";
+
+absl::Status TooManyUsersError() {
+  return absl::OutOfRangeError(absl::StrCat("with the snapshot's users and roles, the cluster would have more than ",
+                                            auth::kMaxRows * kEtcdShareOfAuthRowsPercent / 100,
+                                            " users, roles and tokens, or more than 0.9 MiB of them; nothing was "
+                                            "imported; remove some, or add --skip-users"));
+}
+
+absl::Status TooManyRangesError(const char* kind, const std::string& name) {
+  return absl::OutOfRangeError(absl::StrCat(
+      kind, " ", Quoted(name, kMaxShownNameBytes), " has more than ", auth::kMaxPrefixes, " ranges, or more than ",
+      auth::kMaxPrefixBytes >> 10, " KiB of them; nothing was imported; give it fewer in etcd, or add --skip-users"));
+}
+
+class UserImport {
+ public:
+  UserImport(const ImportRequest& request, bool tls_required, const RandomBytes& random, AuthRows& rows)
+      : request_(request),
+        context_{.keyspace = request.keyspace(), .tls_required = tls_required},
+        random_(random),
+        rows_(rows) {}
+
+  absl::StatusOr<auth::v1::ImportEtcdUsersResponse> Run() && {
+    for (const ImportRequest::EtcdRole& role : request_.roles()) {
+      if (absl::Status added = AddRole(role); !added.ok()) return added;
+    }
+    for (const ImportRequest::EtcdUser& user : request_.users()) {
+      if (absl::Status added = AddUser(user); !added.ok()) return added;
+    }
+    if (absl::Status safe = KeepProtection(); !safe.ok()) return safe;
+    return std::move(response_);
+  }
+
+ private:
+  void Skip(const char* what, const std::string& name, const std::string& reason) {
+    response_.add_skipped(absl::StrCat("skipped ", what, " ", Quoted(name, kMaxShownNameBytes), ": ", reason));
+  }
+
+  absl::Status AddRole(const ImportRequest::EtcdRole& role) {
+    if (!IsUserName(role.name())) {
+      Skip("role", role.name(), kNameRule);
+      return absl::OkStatus();
+    }
+    if (std::cmp_greater(role.permissions_size(), auth::kMaxPrefixes)) return TooManyRangesError("role", role.name());
+    rows_.roles[EtcdRoleName(context_.keyspace, role.name())].Clear();
+    // etcd can hold two permissions for one range, and then applies both.
+    std::map<std::pair<std::string, std::string>, auth::v1::EtcdPermission> by_range;
+    for (const auth::v1::EtcdPermission& permission : role.permissions()) {
+      if (permission.read() || permission.write())
+        by_range[{permission.key(), permission.range_end()}].MergeFrom(permission);
+    }
+    for (const auto& [range, permission] : by_range) {
+      const absl::Status granted = ApplyChange(GrantOf(role.name(), permission), context_, rows_);
+      if (granted == kRequestTooLarge()) return TooManyRangesError("role", role.name());
+      if (!granted.ok()) Skip("a range of role", role.name(), "it has no keys");
+    }
+    response_.set_roles(response_.roles() + 1);
+    return absl::OkStatus();
+  }
+
+  static etcdserverpb::AuthRoleGrantPermissionRequest GrantOf(const std::string& role,
+                                                              const auth::v1::EtcdPermission& permission) {
+    etcdserverpb::AuthRoleGrantPermissionRequest grant;
+    grant.set_name(role);
+    *grant.mutable_perm() = ToEtcdPermission(permission);
+    // Older releases of etcd store "all keys" with an empty first key, which no key can have.
+    if (permission.key().empty() && !permission.range_end().empty())
+      grant.mutable_perm()->set_key(std::string(1, '\0'));
+    return grant;
+  }
+
+  absl::Status AddUser(const ImportRequest::EtcdUser& user) {
+    if (!IsUserName(user.name())) {
+      Skip("user", user.name(), kNameRule);
+      return absl::OkStatus();
+    }
+    // A repeated import replaces its users. A user that an administrator has made is never replaced.
+    const internal::v1::UserRow* earlier = FindManagedUser(rows_, context_.keyspace, user.name());
+    if (earlier != nullptr && earlier->etcd().limited()) auth::DeleteUser(rows_, user.name()).IgnoreError();
+
+    etcdserverpb::AuthUserAddRequest addition;
+    addition.set_name(user.name());
+    addition.mutable_options()->set_no_password(user.no_password());
+    UserChangeContext with_password = context_;
+    if (IsUsableBcryptHash(user.password_hash())) {
+      absl::StatusOr<internal::v1::PasswordVerifier> verifier = NewVerifier(user.password_hash(), random_);
+      if (!verifier.ok()) return verifier.status();
+      with_password.password = *std::move(verifier);
+    }
+    if (!ApplyChange(addition, with_password, rows_).ok()) {
+      Skip("user", user.name(), "the cluster has another user of this name");
+      return absl::OkStatus();
+    }
+    if (!user.password_hash().empty() && !with_password.password.has_value()) {
+      Skip("the password of user", user.name(),
+           absl::StrCat("it is no bcrypt hash with a cost of at most ", kMaxBcryptCost));
+    }
+    response_.set_users(response_.users() + 1);
+    return GrantRoles(user);
+  }
+
+  absl::Status GrantRoles(const ImportRequest::EtcdUser& user) {
+    for (const std::string& role : user.roles()) {
+      if (!IsUserName(role)) continue;  // it was skipped
+      etcdserverpb::AuthUserGrantRoleRequest grant;
+      grant.set_user(user.name());
+      grant.set_role(role);
+      if (ApplyChange(grant, context_, rows_) == kRequestTooLarge()) return TooManyRangesError("user", user.name());
+    }
+    return absl::OkStatus();
+  }
+
+  bool HasRoot() const {
+    // The admin certificate is a root of the default keyspace.
+    if (context_.tls_required && context_.keyspace == kDefaultKeyspace) return true;
+    return std::ranges::any_of(rows_.users, [this](const auto& entry) {
+      const internal::v1::UserRow& user = entry.second;
+      const auto& roles = user.etcd().roles();
+      const bool has_root_role = std::find(roles.begin(), roles.end(), kEtcdRootRole) != roles.end();
+      return user.keyspace() == context_.keyspace && (has_root_role || rows_.PermissionsOf(user).admin);
+    });
+  }
+
+  // Keys that needed a login in etcd shall need one here, and somebody must be able to manage their users.
+  absl::Status KeepProtection() {
+    if (!request_.authentication_enabled() || request_.allow_unprotected()) return absl::OkStatus();
+    // The setting holds for the whole port, so an import into another keyspace would lock out the default one's
+    // clients.
+    if (context_.keyspace == kDefaultKeyspace) {
+      rows_.etcd_auth_enabled = true;
+      response_.set_enables_authentication(true);
+    }
+    if (!rows_.etcd_auth_enabled && !context_.tls_required) {
+      return absl::FailedPreconditionError(
+          "etcd required authentication, but this cluster does not, so anybody could read and write these keys; "
+          "nothing "
+          "was imported; make the nodes require TLS, or run `etcdctl auth enable`, or add --allow-unprotected");
+    }
+    if (HasRoot()) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        absl::StrCat("keyspace ", context_.keyspace,
+                     " would have no root, because the names of the snapshot's roots are taken in this "
+                     "cluster; nothing was imported; give etcd's role root to a user with a free name, and save the "
+                     "snapshot again, or add --allow-unprotected"));
+  }
+
+  const ImportRequest& request_;
+  const UserChangeContext context_;
+  const RandomBytes& random_;
+  AuthRows& rows_;
+  auth::v1::ImportEtcdUsersResponse response_;
+};
+
+}  // namespace
+
+absl::StatusOr<auth::v1::ImportEtcdUsersResponse> ImportUsers(const ImportRequest& request, bool tls_required,
+                                                              const RandomBytes& random, AuthRows& rows) {
+  if (absl::Status valid = CheckKeyspaceName(request.keyspace()); !valid.ok()) return valid;
+  if (std::cmp_greater(request.users_size() + request.roles_size(), auth::kMaxRows)) return TooManyUsersError();
+  const AuthRows before = rows;
+  auto response = UserImport(request, tls_required, random, rows).Run();
+  if (response.ok() && !CheckEtcdShare(before, rows).ok()) return TooManyUsersError();
+  return response;
+}
+
+void SubmitUserImport(AuthService& service, const ImportRequest& request, bool tls_required, Duration timeout,
+                      Done<auth::v1::ImportEtcdUsersResponse> done) {
+  if (request.validate_only()) {
+    return service.ReadRows(timeout,
+                            [request, tls_required, done = std::move(done)](absl::StatusOr<AuthRows> rows) mutable {
+                              if (!rows.ok()) return done(rows.status());
+                              done(ImportUsers(request, tls_required, SecureRandomBytes, *rows));
+                            });
+  }
+  const auto response = std::make_shared<absl::StatusOr<auth::v1::ImportEtcdUsersResponse>>();
+  const auto edit = [request, tls_required, response](AuthRows& rows) {
+    *response = ImportUsers(request, tls_required, SecureRandomBytes, rows);
+    return response->status();
+  };
+  service.ChangeRows(edit, timeout, [response, done = std::move(done)](const absl::Status& status) mutable {
+    if (!status.ok()) return done(status);
+    done(*std::move(*response));
+  });
+}
+
+}  // namespace troupe::etcd

@@ -74,6 +74,7 @@ constexpr ReviewedRule kReviewedRules[] = {
     {"/troupe.auth.v1.AuthService/", allow::kAdmin, "ListRoles ListUsers"},
     {"/troupe.auth.v1.AuthService/", allow::kAdminAction,
      "UpdateRole DeleteRole UpdateUser DeleteUser CreateToken RevokeToken"},
+    {"/troupe.auth.v1.AuthService/", allow::kAdminOpaqueAction, "ImportEtcdUsers"},
     {"/troupe.internal.v1.PeerService/", allow::kMonitor, "Identify"},
     {"/troupe.internal.v1.BootstrapService/", allow::kNode, "Poll"},
     {"/troupe.internal.v1.LinkService/", allow::kNode, "Control Raft Actors Bulk Beats"},

@@ -386,7 +386,9 @@ Command DefineImport() {
           "5.\n\n"
           "Without --keyspace, the keys become native keys, which etcd's clients do not see. With it, the\n"
           "keyspace must not exist yet, and opens when the import is complete. Keys with a lease in etcd\n"
-          "are imported only from a snapshot, and only with --keyspace.",
+          "are imported only from a snapshot, and only with --keyspace.\n\n"
+          "With --keyspace, a snapshot's users keep their passwords and roles. If etcd required a login, an\n"
+          "import into the keyspace default enables authentication on etcd's port.",
       .examples =
           "import keys.jsonl\nimport --format=etcd --keyspace=default etcd.db\nimport --format=consul consul.json"};
 }

@@ -56,6 +56,22 @@ TEST_F(TlsContextTest, ABadFileIsNamedWithItsFault) {
   }
 }
 
+TEST_F(TlsContextTest, AClientPortTakesAServersCertificateFromAnyIssuer) {
+  const TestCertificate issuer = TestCertificate::NewCa("public");
+  const auto options_for = [&](const TestCertificate::Fields& fields) {
+    TlsOptions options = WriteTestFiles("", issuer.Issue(fields), ca_.pem());
+    options.port_flags = "--http-tls";
+    return options;
+  };
+  TlsOptions options = options_for({.name = "www", .usages = "serverAuth"});
+  EXPECT_TRUE(TlsContext::Load(options).ok());
+  options.ca.clear();
+  EXPECT_EQ(TlsContext::Load(options).value()->state().ca_expires, absl::InfiniteFuture());
+  EXPECT_THAT(LoadError(options_for({.name = "www", .usages = "clientAuth"})),
+              AllOf(HasSubstr("--http-tls-cert"), HasSubstr("serverAuth")));
+  EXPECT_THAT(LoadError(options_for({.name = "www", .ends = -absl::Minutes(1)})), HasSubstr("expired at"));
+}
+
 TEST_F(TlsContextTest, AMissingFileOrAPipeFailsWithoutBlocking) {
   std::filesystem::remove(options_.key);
   EXPECT_THAT(LoadError(options_), HasSubstr("--tls-key " + options_.key + " cannot be read: no such file"));

@@ -112,11 +112,10 @@ class EtcdServiceTest : public LoneStoreFixture {
   }
 
   template <typename Request, typename Response>
-  absl::StatusOr<Response> Call(void (EtcdService::*method)(const etcd::KeyspaceCaller&, Request, Duration,
-                                                            Done<Response>),
-                                const std::string& request) {
+  absl::StatusOr<Response> Call(void (EtcdService::*method)(const KeyspaceCaller&, Request, Duration, Done<Response>),
+                                const std::string& request, const KeyspaceCaller& caller = kDefaultKeyspace) {
     std::optional<absl::StatusOr<Response>> result;
-    (service_.*method)(kDefaultKeyspace, Parsed<Request>(request), absl::Seconds(5),
+    (service_.*method)(caller, Parsed<Request>(request), absl::Seconds(5),
                        [&result](absl::StatusOr<Response> response) { result = std::move(response); });
     while (!result.has_value()) Run(absl::Milliseconds(5));
     if (result->ok()) {
@@ -188,6 +187,31 @@ class EtcdServiceTest : public LoneStoreFixture {
   const std::shared_ptr<BusyHost> host_ = std::make_shared<BusyHost>(service_.listener());
   std::vector<std::shared_ptr<Client>> clients_;
 };
+
+TEST_F(EtcdServiceTest, ACallerWithRangesUsesOnlyLeasesWhoseKeysAreWithinThem) {
+  const KeyspaceCaller limited(kDefaultKeyspace,
+                               std::make_shared<KeyRangeSet>(std::vector<KeyBounds>{{"b", "d"}, {"f", "h"}}));
+  const auto outcomes = [&](int lease) {
+    const std::string put = absl::StrCat("key: 'b' lease: ", lease), id = absl::StrCat("ID: ", lease);
+    return std::vector{
+        Call(&EtcdService::Put, put, limited).status(),
+        Call(&EtcdService::Txn, "failure { request_txn { success { request_put { " + put + " } } } }", limited)
+            .status(),
+        Call(&EtcdService::LeaseKeepAlive, id, limited).status(),
+        Call(&EtcdService::LeaseTimeToLive, id + " keys: true", limited).status(),
+        Call(&EtcdService::LeaseRevoke, id, limited).status()};
+  };
+  int lease = 0;
+  // The foreign key lies before, between and behind the ranges.
+  for (const std::string keys : {"cg", "acg", "cdg", "cgh"}) {
+    ASSERT_TRUE(Call(&EtcdService::LeaseGrant, absl::StrCat("TTL: 600 ID: ", ++lease)).ok());
+    for (const char key : keys) {
+      ASSERT_TRUE(Call(&EtcdService::Put, absl::StrCat("key: '", std::string(1, key), "' lease: ", lease)).ok());
+    }
+    EXPECT_EQ(outcomes(lease), std::vector(5, keys == "cg" ? absl::OkStatus() : kPermissionDenied())) << keys;
+  }
+  EXPECT_EQ(Keys(""), "acdgh of 5");
+}
 
 TEST_F(EtcdServiceTest, FiltersAndSortsBeforeTheLimit) {
   EXPECT_EQ(Keys(""), " of 0");

@@ -67,7 +67,8 @@ class PasswordCheckerTest : public testing::Test {
   }
 
   Simulator simulator_{/*seed=*/1};
-  PasswordChecker checker_{*simulator_.AddExecutor("node")};
+  DeterministicExecutor executor_{simulator_, /*node=*/1};
+  PasswordChecker checker_{executor_};
   StoredPassword stored_ = Stored("secret");
   std::vector<std::pair<std::string, absl::Status>> answers_;
 };

@@ -1583,6 +1583,17 @@ class ValueTest(Hosting):
             with self.assertRaisesRegex(troupe.InvalidArgumentError, f"^{field} "):
                 await call()
 
+    async def test_an_increment_beyond_64_bits_is_an_invalid_argument(self) -> None:
+        for by in (1 << 63, -(1 << 63) - 1):
+            with self.assertRaisesRegex(troupe.InvalidArgumentError, "^by ") as raised:
+                await self.client.increment("k", by)
+            # Release 0.6 raised protobuf's error, which a program may still catch.
+            self.assertIsInstance(raised.exception, ValueError)
+            with self.assertRaisesRegex(troupe.InvalidArgumentError, "^by "):
+                troupe.txn.increment("k", by)
+        for by in ((1 << 63) - 1, -(1 << 63)):
+            self.assertEqual(troupe.txn.increment("k", by).increment.by, by)
+
 
 A = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 B = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-00"

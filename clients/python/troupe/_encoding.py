@@ -161,6 +161,13 @@ def to_millis(duration: Duration | None, field: str = "a duration", most: float 
     return max(1, math.ceil(round(seconds * 1000, 3)))
 
 
+def to_int64(number: int, field: str) -> int:
+    """Checks only the range. Protobuf decides which other types count as integers."""
+    if isinstance(number, int) and not -(1 << 63) <= number < 1 << 63:
+        raise BadValueError(f"{field} must be from -2**63 to 2**63 - 1")
+    return number
+
+
 def to_count(count: int, field: str, most: int) -> int:
     if not isinstance(count, int) or not 1 <= count <= most:
         raise InvalidArgumentError(f"{field} must be a whole number from 1 to {most:,}, not {count!r}")

@@ -8,7 +8,7 @@ from typing import Any, Literal
 
 from ._batches import BATCH_GET, Delete, Put, batch_key, delete_range, get_each, to_condition, write_each
 from ._connection import Connection, Rpc
-from ._encoding import Data, Duration, to_bytes, to_millis
+from ._encoding import Data, Duration, to_bytes, to_int64, to_millis
 from ._key_calls import KeyCalls, KeyRpc
 from ._proto import coordination_pb2, kv_pb2
 from ._retry import Retry
@@ -210,7 +210,7 @@ class KeyValue:
         self, key: Data, by: int = 1, *, ttl: Duration | None = None, timeout: Duration | None = None
     ) -> int:
         """Adds to a decimal value, and returns the sum. `ttl` applies only if the key is new."""
-        request = kv_pb2.IncrementRequest(key=to_bytes(key, "key"), by=by, ttl_ms=to_millis(ttl))
+        request = kv_pb2.IncrementRequest(key=to_bytes(key, "key"), by=to_int64(by, "by"), ttl_ms=to_millis(ttl))
         return (await self._key_calls.write(_INCREMENT, request.key, request, timeout)).value
 
     async def set_ttl(self, key: Data, ttl: Duration | None, *, timeout: Duration | None = None) -> int:

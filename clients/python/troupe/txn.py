@@ -3,7 +3,7 @@
 import dataclasses
 from typing import Literal, TypeAlias
 
-from ._encoding import Data, Duration, to_bytes, to_millis
+from ._encoding import Data, Duration, to_bytes, to_int64, to_millis
 from ._proto import kv_pb2
 
 Compare: TypeAlias = kv_pb2.TxnRequest.Compare
@@ -59,4 +59,4 @@ def delete(key: Data, *, prefix: bool = False) -> Operation:
 
 def increment(key: Data, by: int = 1) -> Operation:
     """An operation that adds `by` to a key's integer. A missing key counts as 0."""
-    return Operation(increment={"key": to_bytes(key, "key"), "by": by})
+    return Operation(increment={"key": to_bytes(key, "key"), "by": to_int64(by, "by")})

@@ -383,6 +383,49 @@ class LargeAnswerTest(LedNode):
         self.assertNotIn(b"large", [each.get.key for each in self.calls])
 
 
+class BlockedEndpointTest(SessionNode):
+    """A large message seems to be arriving on the stream to the endpoint, which answers no further call."""
+
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.serve("Get", kv_pb2.GetRequest, mock.AsyncMock(return_value=found(UNARY)))
+        self.is_transferring = self.enterContext(mock.patch.object(Channel, "is_transferring", return_value=False))
+        await self.client.get("k")
+        self.is_transferring.return_value = True
+
+    async def assert_stays_in_the_stream(self, calls: list[asyncio.Task]) -> None:
+        done, _ = await asyncio.wait(calls, timeout=3 * _session._SLOW_CALL_TIME)
+        self.assertEqual(done, set())
+
+    async def test_a_large_get_and_the_calls_behind_it_become_unary(self) -> None:
+        async with asyncio.timeout(10):
+            entry, version = await asyncio.gather(self.client.get("held"), self.client.set("held", "v"))
+        self.assertEqual((entry.version, version), (UNARY, UNARY))
+        self.assertEqual(self.unary, [each.set for each in self.calls if each.HasField("set")])
+        self.is_transferring.return_value = False
+        self.assertEqual(await self.client.set("k", "v"), STREAMED)
+
+    async def test_a_later_call_does_not_wait_for_the_handshake_of_a_new_stream(self) -> None:
+        await self.hold(reads=True)
+        await asyncio.sleep(_session._SLOW_CALL_TIME)
+        self.assertEqual(await self.client.set("k", "v"), UNARY)
+
+    async def test_a_refusal_of_the_unary_call_leaves_the_outcome_of_a_write_unknown(self) -> None:
+        self.serve("Set", kv_pb2.SetRequest, lambda _, context: fail(context, "PERMISSION_DENIED"))
+        with self.assertRaisesRegex(troupe.UnknownOutcomeError, "a large value"):
+            await asyncio.gather(self.client.get("held"), self.client.set("held", "v"))
+
+    async def test_a_large_get_that_holds_up_nothing_stays(self) -> None:
+        await self.assert_stays_in_the_stream(await self.hold(reads=True))
+
+    async def test_writes_stay_because_their_answers_are_small(self) -> None:
+        await self.assert_stays_in_the_stream(await self.hold(2))
+
+    async def test_gets_stay_while_no_large_message_is_arriving(self) -> None:
+        self.is_transferring.return_value = False
+        await self.assert_stays_in_the_stream(await self.hold(2, reads=True))
+
+
 class RelayTest(LedNode):
     """The client uses gRPC through another process, as it does after a fork."""
 

@@ -34,8 +34,9 @@ from .errors import (
 R = TypeVar("R")
 # Finds a failure inside a response, which then counts as that of the attempt.
 Check = Callable[[R], Failure | None]
-# Makes an attempt in the session with an endpoint. None means that nothing was done, and a unary call should follow.
-Streamer = Callable[[int], Awaitable[R | Failure | None]]
+# Makes an attempt in the session with an endpoint. None means that a unary call should follow: either nothing was
+# done, or the failure is already recorded in the call's Attempts.
+Streamer = Callable[[int, BoundChannel], Awaitable[R | Failure | None]]
 
 # A channel that cannot connect is replaced after this time, since gRPC waits ever longer to look up an unknown name.
 _MIN_CHANNEL_AGE = 1.0
@@ -404,7 +405,7 @@ class Connection:
         version = self.credentials.version if link.pem == self.credentials.pem else -1
         try:
             if stream and attempts.may_send():
-                result = await self._watchdog.guard(node, hold, limit, stream(node))
+                result = await self._watchdog.guard(node, hold, limit, stream(node, link.channel))
                 if result is not None:
                     return result
             # The request ID may also have expired while the call was waiting for a stream.

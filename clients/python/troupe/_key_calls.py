@@ -9,6 +9,7 @@ import functools
 import time
 from typing import Any, TypeVar
 
+from ._binding import BoundChannel
 from ._connection import Attempts, Check, Connection, Rpc
 from ._encoding import Duration
 from ._fork import Owner
@@ -43,8 +44,15 @@ class KeyCalls:
         connection = self._connection
         self._owner = Owner()
         self._routes = Routes(connection, self._endpoints_only)
+        # Calls that are held up at a leader turn to these sessions. Those that are held up here become unary.
         self._endpoints = [
-            SessionKeeper(connection, address, functools.partial(connection.borrow, node), self._routes.update)
+            SessionKeeper(
+                connection,
+                address,
+                functools.partial(connection.borrow, node),
+                self._routes.update,
+                ends_if_blocked=True,
+            )
             for node, address in enumerate(connection.endpoints)
         ]
 
@@ -125,10 +133,13 @@ class KeyCalls:
                 rival.cancel()
 
     async def _try_endpoints(self, kind: str, attempts: Attempts[R]) -> R | Failure:
-        async def send(node: int) -> R | Failure | None:
+        async def send(node: int, channel: BoundChannel) -> R | Failure | None:
             keeper = self._endpoints[node]
             session = keeper.session()
             if session is None:
+                # Beside a large message each round trip is slow, and waiting for a handshake would add one.
+                if await channel.is_transferring():
+                    return None
                 failure = await keeper.await_opening(attempts.deadline - time.monotonic())
                 if failure and failure.code in UNANSWERED:
                     return Failure(UnavailableError(failure.message), transient=True)
@@ -138,6 +149,10 @@ class KeyCalls:
                 return None
             with session.start(kind, attempts.request, attempts.deadline, attempts.id_expires) as call:
                 outcome: R | Failure = await call.finish()
+            if session.was_blocked and isinstance(outcome, Failure) and outcome.transient:
+                # Another session could be blocked by the same value, whereas HTTP/2 interleaves unary calls.
+                attempts.record(outcome)
+                return None
             return None if outcome is UNKNOWN_KIND else outcome
 
         return await self._connection.retry(attempts, stream=send)

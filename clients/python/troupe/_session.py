@@ -29,6 +29,7 @@ _MAX_CALLS_IN_MESSAGE = 1024
 _MESSAGE_BYTES = 256 << 10
 _MAX_TIMEOUT = 30.0
 _SLOW_CALL_TIME = 0.5
+_BLOCKAGE_CHECK_INTERVAL = 0.25
 _CLOSING_TIME = 0.25
 # A call without a request, which a node answers at once with INVALID_ARGUMENT and its routes. No other has the ID 0.
 _PING = kv_pb2.SessionRequest(calls=[kv_pb2.SessionRequest.Call()])
@@ -159,6 +160,8 @@ class Session:
         # False once it is retired or closed. `start` must not be called then.
         self.takes_calls = True
         self.is_closed = False
+        # Whether it has ended because a large value held up its other answers.
+        self.was_blocked = False
 
     async def handshake(self) -> kv_pb2.Routes:
         """Returns the node's routes, which may be empty. Raises StatusError unless the node admits the stream."""
@@ -169,17 +172,19 @@ class Session:
                 raise status
         return response.routes
 
-    async def run(self, on_routes: Callable[[kv_pb2.Routes], None]) -> None:
+    async def run(self, on_routes: Callable[[kv_pb2.Routes], None], ends_if_blocked: bool) -> None:
         """Returns when the session is no longer needed. Raises StatusError if the stream breaks."""
         self._receiver = asyncio.create_task(self._receive(on_routes))
-        sender, supervisor = asyncio.create_task(self._send()), asyncio.create_task(self._supervise())
+        sender, supervisors = asyncio.create_task(self._send()), [asyncio.create_task(self._supervise())]
+        if ends_if_blocked:
+            supervisors.append(asyncio.create_task(self._fail_when_blocked()))
         try:
             # The sender also ends with the stream, but only the receiver learns why.
-            await asyncio.wait([self._receiver, supervisor], return_when=asyncio.FIRST_COMPLETED)
-            (supervisor if supervisor.done() else self._receiver).result()
+            await asyncio.wait([self._receiver, *supervisors], return_when=asyncio.FIRST_COMPLETED)
+            next((each for each in supervisors if each.done()), self._receiver).result()
         finally:
-            sender.cancel()
-            supervisor.cancel()
+            for task in (sender, *supervisors):
+                task.cancel()
 
     def has_slow_call(self) -> bool:
         oldest = next(iter(self._in_flight.values()), None)
@@ -322,6 +327,21 @@ class Session:
             silent = silent + 1 if self._expects_response and self.last_response == before else 0
             if silent >= _MAX_SILENT_TICKS and not await self._channel.is_congested() and self.last_response == before:
                 raise StatusError(Code.UNAVAILABLE, "the node does not answer on the stream")
+
+    async def _fail_when_blocked(self) -> None:
+        """On a slow link, one large value delays all answers behind it.
+
+        Nothing tells which get has asked for it, and only the end of the stream stops its download.
+        """
+        while not (self._may_be_blocked() and await self.is_transferring()):
+            await asyncio.sleep(_BLOCKAGE_CHECK_INTERVAL)
+        self.was_blocked = True
+        raise StatusError(Code.UNAVAILABLE, "a large value has held up the other answers")
+
+    def _may_be_blocked(self) -> bool:
+        is_stalled = self.has_slow_call() and time.monotonic() - self.last_response >= _SLOW_CALL_TIME
+        calls = self._in_flight.values()
+        return is_stalled and len(calls) > 1 and any(call.window is self._reads for call in calls)
 
     async def _ping_unless_cut_off(self) -> bool:
         """Returns False if the node says that it is cut off, which also shows that it is not frozen.

@@ -32,7 +32,10 @@ def _is_expected(expected: kv_pb2.Routes.Identity, actual: kv_pb2.Routes.Identit
 
 
 class SessionKeeper:
-    """`connect` provides the channel for the lifetime of one session. `on_routes` gets the routes that arrive."""
+    """`connect` provides the channel for the lifetime of one session. `on_routes` gets the routes that arrive.
+
+    With `ends_if_blocked`, a session ends when a large value holds up its other answers.
+    """
 
     def __init__(
         self,
@@ -40,6 +43,8 @@ class SessionKeeper:
         address: str,
         connect: Callable[[], contextlib.AbstractAsyncContextManager[BoundChannel]],
         on_routes: Callable[["SessionKeeper", kv_pb2.Routes], None],
+        *,
+        ends_if_blocked: bool = False,
     ) -> None:
         self.address = address
         # Who must answer at an address that is not an endpoint. It may lead to another cluster, as behind a tunnel.
@@ -47,6 +52,7 @@ class SessionKeeper:
         self._connection = connection
         self._connect = connect
         self._on_routes = functools.partial(on_routes, self)
+        self._ends_if_blocked = ends_if_blocked
         # The session for new calls, and all open ones. The others only finish their calls.
         self._session: Session | None = None
         self._sessions: set[Session] = set()
@@ -124,7 +130,7 @@ class SessionKeeper:
             self._sessions.add(session)
             self._end_opening(opening, None)
             self._on_routes(routes)
-            await session.run(self._on_routes)
+            await session.run(self._on_routes, self._ends_if_blocked)
         except StatusError as status:
             reason = f"the stream to {self.address} failed: {status.message}"
             raise StatusError(status.code, reason) from None

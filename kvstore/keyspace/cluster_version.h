@@ -50,6 +50,12 @@ inline constexpr uint32_t kPacingSwitchVersion = 15;
 inline constexpr uint32_t kEtcdAuthVersion = 15;
 // The cluster map has the addresses of etcd's member list.
 inline constexpr uint32_t kEtcdMembersVersion = 15;
+// A status call can wait for an actor's next commit.
+inline constexpr uint32_t kCommitWaitVersion = 15;
+// Rate limiters, and queued messages that keep a booking.
+inline constexpr uint32_t kThrottleVersion = 15;
+// Feeds from durable topics to actors.
+inline constexpr uint32_t kFeedsVersion = 15;
 // The version at which new clusters start.
 inline constexpr uint32_t kNewestClusterVersion = 15;
 

@@ -11,7 +11,8 @@ from collections.abc import Callable
 import node
 
 FEATURES = {"watch", "txn", "get_many", "scan", "locks", "hosting", "client_certificates", "environment",
-            "credential_files", "consume", "batches", "retention", "jobs", "routing", "unary_fallback"}
+            "credential_files", "consume", "batches", "retention", "jobs", "routing", "unary_fallback", "workflows",
+            "await_check", "throttle", "feed"}
 PYTHON_SDK = os.path.join(node.RUNFILES, "clients/python")
 
 

@@ -747,7 +747,10 @@ type Invocation_Turn struct {
 	ReadOnly bool `protobuf:"varint,10,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	// 1 plus the failures of this message that count towards its retry policy. 1 for an ask, and after a replay. 0 if
 	// it is not known; see HostResponse.accepts_job_options.
-	Attempt       uint32 `protobuf:"varint,11,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Attempt uint32 `protobuf:"varint,11,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// For ThrottleRequest. Present if the message is queued, so that it can wait for a rate limit. It is then what its
+	// previous turn gave as InvocationResult.Turn.booking, or empty. Release 0.6 never sets it.
+	Booking       []byte `protobuf:"bytes,12,opt,name=booking,proto3,oneof" json:"booking,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -857,6 +860,13 @@ func (x *Invocation_Turn) GetAttempt() uint32 {
 		return x.Attempt
 	}
 	return 0
+}
+
+func (x *Invocation_Turn) GetBooking() []byte {
+	if x != nil {
+		return x.Booking
+	}
+	return nil
 }
 
 type InvocationResult_Send struct {
@@ -1119,6 +1129,9 @@ type InvocationResult_Turn struct {
 	// With `code`: the handler has returned, but its reply, state or effects cannot be encoded, exceed a limit or are
 	// not allowed. A queued message then has at most 5 attempts. Release 0.5 ignores this field.
 	InvalidResult bool `protobuf:"varint,14,opt,name=invalid_result,json=invalidResult,proto3" json:"invalid_result,omitempty"`
+	// With `retry_after_ms`: the message waits for a rate limit, so it does not count as failing. This is
+	// ThrottleResponse.booking, of at most 64 bytes.
+	Booking       []byte `protobuf:"bytes,15,opt,name=booking,proto3" json:"booking,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1251,6 +1264,13 @@ func (x *InvocationResult_Turn) GetInvalidResult() bool {
 	return false
 }
 
+func (x *InvocationResult_Turn) GetBooking() []byte {
+	if x != nil {
+		return x.Booking
+	}
+	return nil
+}
+
 var File_troupe_actor_v1_host_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_host_proto_rawDesc = "" +
@@ -1296,7 +1316,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\vinvocations\x18\x03 \x03(\v2\x1b.troupe.actor.v1.InvocationR\vinvocations\x126\n" +
 	"\x17accepts_partial_results\x18\x04 \x01(\bR\x15acceptsPartialResults\x12)\n" +
 	"\x10accepts_requests\x18\x05 \x01(\bR\x0facceptsRequests\x12.\n" +
-	"\x13accepts_job_options\x18\x06 \x01(\bR\x11acceptsJobOptions\"\xbd\x04\n" +
+	"\x13accepts_job_options\x18\x06 \x01(\bR\x11acceptsJobOptions\"\xe8\x04\n" +
 	"\n" +
 	"Invocation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -1307,7 +1327,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x05 \x01(\rR\rschemaVersion\x12\x18\n" +
 	"\aversion\x18\x06 \x01(\x04R\aversion\x12\x17\n" +
 	"\atime_ms\x18\a \x01(\x03R\x06timeMs\x126\n" +
-	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\xbb\x02\n" +
+	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\xe6\x02\n" +
 	"\x04Turn\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04json\x18\x02 \x01(\tR\x04json\x12\x16\n" +
@@ -1323,7 +1343,10 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\acallers\x18\t \x03(\tR\acallers\x12\x1b\n" +
 	"\tread_only\x18\n" +
 	" \x01(\bR\breadOnly\x12\x18\n" +
-	"\aattempt\x18\v \x01(\rR\aattempt\"\xa5\b\n" +
+	"\aattempt\x18\v \x01(\rR\aattempt\x12\x1d\n" +
+	"\abooking\x18\f \x01(\fH\x00R\abooking\x88\x01\x01B\n" +
+	"\n" +
+	"\b_booking\"\xbf\b\n" +
 	"\x10InvocationResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12<\n" +
 	"\x05turns\x18\x02 \x03(\v2&.troupe.actor.v1.InvocationResult.TurnR\x05turns\x12\x1f\n" +
@@ -1347,7 +1370,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x04cron\x18\x06 \x01(\tH\x00R\x04cron\x12\x12\n" +
 	"\x04zone\x18\a \x01(\tR\x04zoneB\n" +
 	"\n" +
-	"\bschedule\x1a\xa6\x04\n" +
+	"\bschedule\x1a\xc0\x04\n" +
 	"\x04Turn\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1365,7 +1388,8 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\bno_retry\x18\v \x01(\bR\anoRetry\x12 \n" +
 	"\vundecodable\x18\f \x01(\bR\vundecodable\x12#\n" +
 	"\rdeletes_actor\x18\r \x01(\bR\fdeletesActor\x12%\n" +
-	"\x0einvalid_result\x18\x0e \x01(\bR\rinvalidResult2V\n" +
+	"\x0einvalid_result\x18\x0e \x01(\bR\rinvalidResult\x12\x18\n" +
+	"\abooking\x18\x0f \x01(\fR\abooking2V\n" +
 	"\vHostService\x12G\n" +
 	"\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x010\x01B\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
 
@@ -1423,6 +1447,7 @@ func file_troupe_actor_v1_host_proto_init() {
 		return
 	}
 	file_troupe_actor_v1_host_proto_msgTypes[1].OneofWrappers = []any{}
+	file_troupe_actor_v1_host_proto_msgTypes[8].OneofWrappers = []any{}
 	file_troupe_actor_v1_host_proto_msgTypes[10].OneofWrappers = []any{
 		(*InvocationResult_Reminder_AtMs)(nil),
 		(*InvocationResult_Reminder_EveryMs)(nil),

@@ -997,7 +997,11 @@ type GetActorStatusRequest struct {
 	Actor string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
 	// Answers as soon as the actor is idle, or else after this time or 80% of the call's timeout. At most 20,000.
 	// RESOURCE_EXHAUSTED if too many calls wait at this node.
-	WaitMs        uint32 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	WaitMs uint32 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	// Waits for a commit instead of for idleness: answers as soon as ActorStatus.version is another than this. Below
+	// cluster version 15, and by release 0.6, it is ignored. So pause before the next call if an early answer has the same
+	// version.
+	AfterVersion  *uint64 `protobuf:"varint,3,opt,name=after_version,json=afterVersion,proto3,oneof" json:"after_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1042,6 +1046,13 @@ func (x *GetActorStatusRequest) GetActor() string {
 func (x *GetActorStatusRequest) GetWaitMs() uint32 {
 	if x != nil {
 		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *GetActorStatusRequest) GetAfterVersion() uint64 {
+	if x != nil && x.AfterVersion != nil {
+		return *x.AfterVersion
 	}
 	return 0
 }
@@ -1904,6 +1915,134 @@ func (x *ForgetTypeResponse) GetForgotten() bool {
 	return false
 }
 
+type ThrottleRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The limiter's name, which is an actor's ID. All callers of one limiter should give the same rate.
+	Limiter string `protobuf:"bytes,1,opt,name=limiter,proto3" json:"limiter,omitempty"`
+	// From 0.0001 to 100,000.
+	PerSecond float64 `protobuf:"fixed64,2,opt,name=per_second,json=perSecond,proto3" json:"per_second,omitempty"`
+	// Invocation.Turn.booking as it is. If it is absent, the caller cannot wait, and gets no booking.
+	Booking       []byte `protobuf:"bytes,3,opt,name=booking,proto3,oneof" json:"booking,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ThrottleRequest) Reset() {
+	*x = ThrottleRequest{}
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ThrottleRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ThrottleRequest) ProtoMessage() {}
+
+func (x *ThrottleRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ThrottleRequest.ProtoReflect.Descriptor instead.
+func (*ThrottleRequest) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ThrottleRequest) GetLimiter() string {
+	if x != nil {
+		return x.Limiter
+	}
+	return ""
+}
+
+func (x *ThrottleRequest) GetPerSecond() float64 {
+	if x != nil {
+		return x.PerSecond
+	}
+	return 0
+}
+
+func (x *ThrottleRequest) GetBooking() []byte {
+	if x != nil {
+		return x.Booking
+	}
+	return nil
+}
+
+type ThrottleResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, the handler sleeps for `wait_ms`, which is then at most 100, and goes on. Otherwise it must not go on: a
+	// queued message ends its turn with `wait_ms` as InvocationResult.Turn.retry_after_ms, and with `booking`; an ask fails
+	// with RESOURCE_EXHAUSTED.
+	Granted bool `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
+	// At least 1 unless `granted`, and at most an hour.
+	WaitMs uint32 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	// The message's position among those that wait. Empty if `granted`, and for a caller that cannot wait.
+	Booking       []byte `protobuf:"bytes,3,opt,name=booking,proto3" json:"booking,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ThrottleResponse) Reset() {
+	*x = ThrottleResponse{}
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ThrottleResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ThrottleResponse) ProtoMessage() {}
+
+func (x *ThrottleResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ThrottleResponse.ProtoReflect.Descriptor instead.
+func (*ThrottleResponse) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ThrottleResponse) GetGranted() bool {
+	if x != nil {
+		return x.Granted
+	}
+	return false
+}
+
+func (x *ThrottleResponse) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+func (x *ThrottleResponse) GetBooking() []byte {
+	if x != nil {
+		return x.Booking
+	}
+	return nil
+}
+
 type VirtualTypeInfo_Host struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1916,7 +2055,7 @@ type VirtualTypeInfo_Host struct {
 
 func (x *VirtualTypeInfo_Host) Reset() {
 	*x = VirtualTypeInfo_Host{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[24]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2067,7 @@ func (x *VirtualTypeInfo_Host) String() string {
 func (*VirtualTypeInfo_Host) ProtoMessage() {}
 
 func (x *VirtualTypeInfo_Host) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[24]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1978,7 +2117,7 @@ type VirtualTypeInfo_Worker struct {
 
 func (x *VirtualTypeInfo_Worker) Reset() {
 	*x = VirtualTypeInfo_Worker{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[25]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2129,7 @@ func (x *VirtualTypeInfo_Worker) String() string {
 func (*VirtualTypeInfo_Worker) ProtoMessage() {}
 
 func (x *VirtualTypeInfo_Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[25]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2192,7 @@ type ListVirtualActorsResponse_Summary struct {
 
 func (x *ListVirtualActorsResponse_Summary) Reset() {
 	*x = ListVirtualActorsResponse_Summary{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[26]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2204,7 @@ func (x *ListVirtualActorsResponse_Summary) String() string {
 func (*ListVirtualActorsResponse_Summary) ProtoMessage() {}
 
 func (x *ListVirtualActorsResponse_Summary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[26]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2294,7 @@ type ReadEventsResponse_Entry struct {
 
 func (x *ReadEventsResponse_Entry) Reset() {
 	*x = ReadEventsResponse_Entry{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[27]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2167,7 +2306,7 @@ func (x *ReadEventsResponse_Entry) String() string {
 func (*ReadEventsResponse_Entry) ProtoMessage() {}
 
 func (x *ReadEventsResponse_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[27]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,10 +2454,12 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\ajournal\x18\x0e \x01(\v2\x1c.troupe.actor.v1.JournalInfoR\ajournal\x12!\n" +
 	"\fdead_letters\x18\x0f \x01(\rR\vdeadLetters\x12\x1c\n" +
 	"\tsuspended\x18\x10 \x01(\tR\tsuspended\x12#\n" +
-	"\ropen_requests\x18\x11 \x01(\x04R\fopenRequests\"F\n" +
+	"\ropen_requests\x18\x11 \x01(\x04R\fopenRequests\"\x82\x01\n" +
 	"\x15GetActorStatusRequest\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x17\n" +
-	"\await_ms\x18\x02 \x01(\rR\x06waitMs\"\xfa\x02\n" +
+	"\await_ms\x18\x02 \x01(\rR\x06waitMs\x12(\n" +
+	"\rafter_version\x18\x03 \x01(\x04H\x00R\fafterVersion\x88\x01\x01B\x10\n" +
+	"\x0e_after_version\"\xfa\x02\n" +
 	"\vActorStatus\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06exists\x18\x02 \x01(\bR\x06exists\x12\x18\n" +
@@ -2388,7 +2529,18 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x11ForgetTypeRequest\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\"2\n" +
 	"\x12ForgetTypeResponse\x12\x1c\n" +
-	"\tforgotten\x18\x01 \x01(\bR\tforgotten2\xe7\x06\n" +
+	"\tforgotten\x18\x01 \x01(\bR\tforgotten\"u\n" +
+	"\x0fThrottleRequest\x12\x18\n" +
+	"\alimiter\x18\x01 \x01(\tR\alimiter\x12\x1d\n" +
+	"\n" +
+	"per_second\x18\x02 \x01(\x01R\tperSecond\x12\x1d\n" +
+	"\abooking\x18\x03 \x01(\fH\x00R\abooking\x88\x01\x01B\n" +
+	"\n" +
+	"\b_booking\"_\n" +
+	"\x10ThrottleResponse\x12\x18\n" +
+	"\agranted\x18\x01 \x01(\bR\agranted\x12\x17\n" +
+	"\await_ms\x18\x02 \x01(\rR\x06waitMs\x12\x18\n" +
+	"\abooking\x18\x03 \x01(\fR\abooking2\xb8\a\n" +
 	"\x13VirtualActorService\x12R\n" +
 	"\tListTypes\x12!.troupe.actor.v1.ListTypesRequest\x1a\".troupe.actor.v1.ListTypesResponse\x12j\n" +
 	"\x11ListVirtualActors\x12).troupe.actor.v1.ListVirtualActorsRequest\x1a*.troupe.actor.v1.ListVirtualActorsResponse\x12^\n" +
@@ -2400,7 +2552,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x11ReplayDeadLetters\x12).troupe.actor.v1.ReplayDeadLettersRequest\x1a*.troupe.actor.v1.ReplayDeadLettersResponse\x12X\n" +
 	"\vDeleteActor\x12#.troupe.actor.v1.DeleteActorRequest\x1a$.troupe.actor.v1.DeleteActorResponse\x12U\n" +
 	"\n" +
-	"ForgetType\x12\".troupe.actor.v1.ForgetTypeRequest\x1a#.troupe.actor.v1.ForgetTypeResponseB\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
+	"ForgetType\x12\".troupe.actor.v1.ForgetTypeRequest\x1a#.troupe.actor.v1.ForgetTypeResponse\x12O\n" +
+	"\bThrottle\x12 .troupe.actor.v1.ThrottleRequest\x1a!.troupe.actor.v1.ThrottleResponseB\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
 
 var (
 	file_troupe_actor_v1_virtual_proto_rawDescOnce sync.Once
@@ -2414,7 +2567,7 @@ func file_troupe_actor_v1_virtual_proto_rawDescGZIP() []byte {
 	return file_troupe_actor_v1_virtual_proto_rawDescData
 }
 
-var file_troupe_actor_v1_virtual_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_troupe_actor_v1_virtual_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_troupe_actor_v1_virtual_proto_goTypes = []any{
 	(*VirtualTypeInfo)(nil),                   // 0: troupe.actor.v1.VirtualTypeInfo
 	(*ListTypesRequest)(nil),                  // 1: troupe.actor.v1.ListTypesRequest
@@ -2440,19 +2593,21 @@ var file_troupe_actor_v1_virtual_proto_goTypes = []any{
 	(*DeleteActorResponse)(nil),               // 21: troupe.actor.v1.DeleteActorResponse
 	(*ForgetTypeRequest)(nil),                 // 22: troupe.actor.v1.ForgetTypeRequest
 	(*ForgetTypeResponse)(nil),                // 23: troupe.actor.v1.ForgetTypeResponse
-	(*VirtualTypeInfo_Host)(nil),              // 24: troupe.actor.v1.VirtualTypeInfo.Host
-	(*VirtualTypeInfo_Worker)(nil),            // 25: troupe.actor.v1.VirtualTypeInfo.Worker
-	(*ListVirtualActorsResponse_Summary)(nil), // 26: troupe.actor.v1.ListVirtualActorsResponse.Summary
-	(*ReadEventsResponse_Entry)(nil),          // 27: troupe.actor.v1.ReadEventsResponse.Entry
-	(*MessageType)(nil),                       // 28: troupe.actor.v1.MessageType
-	(*CallId)(nil),                            // 29: troupe.actor.v1.CallId
+	(*ThrottleRequest)(nil),                   // 24: troupe.actor.v1.ThrottleRequest
+	(*ThrottleResponse)(nil),                  // 25: troupe.actor.v1.ThrottleResponse
+	(*VirtualTypeInfo_Host)(nil),              // 26: troupe.actor.v1.VirtualTypeInfo.Host
+	(*VirtualTypeInfo_Worker)(nil),            // 27: troupe.actor.v1.VirtualTypeInfo.Worker
+	(*ListVirtualActorsResponse_Summary)(nil), // 28: troupe.actor.v1.ListVirtualActorsResponse.Summary
+	(*ReadEventsResponse_Entry)(nil),          // 29: troupe.actor.v1.ReadEventsResponse.Entry
+	(*MessageType)(nil),                       // 30: troupe.actor.v1.MessageType
+	(*CallId)(nil),                            // 31: troupe.actor.v1.CallId
 }
 var file_troupe_actor_v1_virtual_proto_depIdxs = []int32{
-	24, // 0: troupe.actor.v1.VirtualTypeInfo.hosts:type_name -> troupe.actor.v1.VirtualTypeInfo.Host
-	28, // 1: troupe.actor.v1.VirtualTypeInfo.messages:type_name -> troupe.actor.v1.MessageType
-	25, // 2: troupe.actor.v1.VirtualTypeInfo.workers:type_name -> troupe.actor.v1.VirtualTypeInfo.Worker
+	26, // 0: troupe.actor.v1.VirtualTypeInfo.hosts:type_name -> troupe.actor.v1.VirtualTypeInfo.Host
+	30, // 1: troupe.actor.v1.VirtualTypeInfo.messages:type_name -> troupe.actor.v1.MessageType
+	27, // 2: troupe.actor.v1.VirtualTypeInfo.workers:type_name -> troupe.actor.v1.VirtualTypeInfo.Worker
 	0,  // 3: troupe.actor.v1.ListTypesResponse.types:type_name -> troupe.actor.v1.VirtualTypeInfo
-	26, // 4: troupe.actor.v1.ListVirtualActorsResponse.summaries:type_name -> troupe.actor.v1.ListVirtualActorsResponse.Summary
+	28, // 4: troupe.actor.v1.ListVirtualActorsResponse.summaries:type_name -> troupe.actor.v1.ListVirtualActorsResponse.Summary
 	5,  // 5: troupe.actor.v1.DescribeActorResponse.state:type_name -> troupe.actor.v1.StoredPayload
 	6,  // 6: troupe.actor.v1.DescribeActorResponse.inbox:type_name -> troupe.actor.v1.QueueInfo
 	6,  // 7: troupe.actor.v1.DescribeActorResponse.outbox:type_name -> troupe.actor.v1.QueueInfo
@@ -2460,10 +2615,10 @@ var file_troupe_actor_v1_virtual_proto_depIdxs = []int32{
 	8,  // 9: troupe.actor.v1.DescribeActorResponse.journal:type_name -> troupe.actor.v1.JournalInfo
 	5,  // 10: troupe.actor.v1.ActorStatus.state:type_name -> troupe.actor.v1.StoredPayload
 	15, // 11: troupe.actor.v1.ActorStatus.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
-	27, // 12: troupe.actor.v1.ReadEventsResponse.events:type_name -> troupe.actor.v1.ReadEventsResponse.Entry
+	29, // 12: troupe.actor.v1.ReadEventsResponse.events:type_name -> troupe.actor.v1.ReadEventsResponse.Entry
 	5,  // 13: troupe.actor.v1.DeadLetterInfo.message:type_name -> troupe.actor.v1.StoredPayload
 	15, // 14: troupe.actor.v1.ListDeadLettersResponse.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
-	29, // 15: troupe.actor.v1.DeleteActorRequest.request_id:type_name -> troupe.actor.v1.CallId
+	31, // 15: troupe.actor.v1.DeleteActorRequest.request_id:type_name -> troupe.actor.v1.CallId
 	5,  // 16: troupe.actor.v1.ReadEventsResponse.Entry.event:type_name -> troupe.actor.v1.StoredPayload
 	1,  // 17: troupe.actor.v1.VirtualActorService.ListTypes:input_type -> troupe.actor.v1.ListTypesRequest
 	3,  // 18: troupe.actor.v1.VirtualActorService.ListVirtualActors:input_type -> troupe.actor.v1.ListVirtualActorsRequest
@@ -2474,17 +2629,19 @@ var file_troupe_actor_v1_virtual_proto_depIdxs = []int32{
 	18, // 23: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:input_type -> troupe.actor.v1.ReplayDeadLettersRequest
 	20, // 24: troupe.actor.v1.VirtualActorService.DeleteActor:input_type -> troupe.actor.v1.DeleteActorRequest
 	22, // 25: troupe.actor.v1.VirtualActorService.ForgetType:input_type -> troupe.actor.v1.ForgetTypeRequest
-	2,  // 26: troupe.actor.v1.VirtualActorService.ListTypes:output_type -> troupe.actor.v1.ListTypesResponse
-	4,  // 27: troupe.actor.v1.VirtualActorService.ListVirtualActors:output_type -> troupe.actor.v1.ListVirtualActorsResponse
-	10, // 28: troupe.actor.v1.VirtualActorService.DescribeActor:output_type -> troupe.actor.v1.DescribeActorResponse
-	12, // 29: troupe.actor.v1.VirtualActorService.GetActorStatus:output_type -> troupe.actor.v1.ActorStatus
-	14, // 30: troupe.actor.v1.VirtualActorService.ReadEvents:output_type -> troupe.actor.v1.ReadEventsResponse
-	17, // 31: troupe.actor.v1.VirtualActorService.ListDeadLetters:output_type -> troupe.actor.v1.ListDeadLettersResponse
-	19, // 32: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:output_type -> troupe.actor.v1.ReplayDeadLettersResponse
-	21, // 33: troupe.actor.v1.VirtualActorService.DeleteActor:output_type -> troupe.actor.v1.DeleteActorResponse
-	23, // 34: troupe.actor.v1.VirtualActorService.ForgetType:output_type -> troupe.actor.v1.ForgetTypeResponse
-	26, // [26:35] is the sub-list for method output_type
-	17, // [17:26] is the sub-list for method input_type
+	24, // 26: troupe.actor.v1.VirtualActorService.Throttle:input_type -> troupe.actor.v1.ThrottleRequest
+	2,  // 27: troupe.actor.v1.VirtualActorService.ListTypes:output_type -> troupe.actor.v1.ListTypesResponse
+	4,  // 28: troupe.actor.v1.VirtualActorService.ListVirtualActors:output_type -> troupe.actor.v1.ListVirtualActorsResponse
+	10, // 29: troupe.actor.v1.VirtualActorService.DescribeActor:output_type -> troupe.actor.v1.DescribeActorResponse
+	12, // 30: troupe.actor.v1.VirtualActorService.GetActorStatus:output_type -> troupe.actor.v1.ActorStatus
+	14, // 31: troupe.actor.v1.VirtualActorService.ReadEvents:output_type -> troupe.actor.v1.ReadEventsResponse
+	17, // 32: troupe.actor.v1.VirtualActorService.ListDeadLetters:output_type -> troupe.actor.v1.ListDeadLettersResponse
+	19, // 33: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:output_type -> troupe.actor.v1.ReplayDeadLettersResponse
+	21, // 34: troupe.actor.v1.VirtualActorService.DeleteActor:output_type -> troupe.actor.v1.DeleteActorResponse
+	23, // 35: troupe.actor.v1.VirtualActorService.ForgetType:output_type -> troupe.actor.v1.ForgetTypeResponse
+	25, // 36: troupe.actor.v1.VirtualActorService.Throttle:output_type -> troupe.actor.v1.ThrottleResponse
+	27, // [27:37] is the sub-list for method output_type
+	17, // [17:27] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
 	17, // [17:17] is the sub-list for extension extendee
 	0,  // [0:17] is the sub-list for field type_name
@@ -2496,13 +2653,15 @@ func file_troupe_actor_v1_virtual_proto_init() {
 		return
 	}
 	file_troupe_actor_v1_actor_proto_init()
+	file_troupe_actor_v1_virtual_proto_msgTypes[11].OneofWrappers = []any{}
+	file_troupe_actor_v1_virtual_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_actor_v1_virtual_proto_rawDesc), len(file_troupe_actor_v1_virtual_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

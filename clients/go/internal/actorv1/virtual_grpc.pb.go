@@ -30,6 +30,7 @@ const (
 	VirtualActorService_ReplayDeadLetters_FullMethodName = "/troupe.actor.v1.VirtualActorService/ReplayDeadLetters"
 	VirtualActorService_DeleteActor_FullMethodName       = "/troupe.actor.v1.VirtualActorService/DeleteActor"
 	VirtualActorService_ForgetType_FullMethodName        = "/troupe.actor.v1.VirtualActorService/ForgetType"
+	VirtualActorService_Throttle_FullMethodName          = "/troupe.actor.v1.VirtualActorService/Throttle"
 )
 
 // VirtualActorServiceClient is the client API for VirtualActorService service.
@@ -66,6 +67,9 @@ type VirtualActorServiceClient interface {
 	DeleteActor(ctx context.Context, in *DeleteActorRequest, opts ...grpc.CallOption) (*DeleteActorResponse, error)
 	// Removes a durable type from ListTypes. FAILED_PRECONDITION while it has a host, or an actor with stored data.
 	ForgetType(ctx context.Context, in *ForgetTypeRequest, opts ...grpc.CallOption) (*ForgetTypeResponse, error)
+	// Asks a rate limiter whether a handler may go on now; this is `throttle` in the SDKs. It needs the permission to call
+	// "troupe.limiter:NAME", and cluster version 15. It may always be retried, which at worst leaves a permit unused.
+	Throttle(ctx context.Context, in *ThrottleRequest, opts ...grpc.CallOption) (*ThrottleResponse, error)
 }
 
 type virtualActorServiceClient struct {
@@ -166,6 +170,16 @@ func (c *virtualActorServiceClient) ForgetType(ctx context.Context, in *ForgetTy
 	return out, nil
 }
 
+func (c *virtualActorServiceClient) Throttle(ctx context.Context, in *ThrottleRequest, opts ...grpc.CallOption) (*ThrottleResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ThrottleResponse)
+	err := c.cc.Invoke(ctx, VirtualActorService_Throttle_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // VirtualActorServiceServer is the server API for VirtualActorService service.
 // All implementations must embed UnimplementedVirtualActorServiceServer
 // for forward compatibility.
@@ -200,6 +214,9 @@ type VirtualActorServiceServer interface {
 	DeleteActor(context.Context, *DeleteActorRequest) (*DeleteActorResponse, error)
 	// Removes a durable type from ListTypes. FAILED_PRECONDITION while it has a host, or an actor with stored data.
 	ForgetType(context.Context, *ForgetTypeRequest) (*ForgetTypeResponse, error)
+	// Asks a rate limiter whether a handler may go on now; this is `throttle` in the SDKs. It needs the permission to call
+	// "troupe.limiter:NAME", and cluster version 15. It may always be retried, which at worst leaves a permit unused.
+	Throttle(context.Context, *ThrottleRequest) (*ThrottleResponse, error)
 	mustEmbedUnimplementedVirtualActorServiceServer()
 }
 
@@ -236,6 +253,9 @@ func (UnimplementedVirtualActorServiceServer) DeleteActor(context.Context, *Dele
 }
 func (UnimplementedVirtualActorServiceServer) ForgetType(context.Context, *ForgetTypeRequest) (*ForgetTypeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ForgetType not implemented")
+}
+func (UnimplementedVirtualActorServiceServer) Throttle(context.Context, *ThrottleRequest) (*ThrottleResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Throttle not implemented")
 }
 func (UnimplementedVirtualActorServiceServer) mustEmbedUnimplementedVirtualActorServiceServer() {}
 func (UnimplementedVirtualActorServiceServer) testEmbeddedByValue()                             {}
@@ -420,6 +440,24 @@ func _VirtualActorService_ForgetType_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _VirtualActorService_Throttle_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ThrottleRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(VirtualActorServiceServer).Throttle(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: VirtualActorService_Throttle_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(VirtualActorServiceServer).Throttle(ctx, req.(*ThrottleRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // VirtualActorService_ServiceDesc is the grpc.ServiceDesc for VirtualActorService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -462,6 +500,10 @@ var VirtualActorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ForgetType",
 			Handler:    _VirtualActorService_ForgetType_Handler,
+		},
+		{
+			MethodName: "Throttle",
+			Handler:    _VirtualActorService_Throttle_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -109,7 +109,9 @@ type TopicInfo struct {
 	// The size of the kept messages' data and subjects. Absent while it is not known, as on release 0.3.
 	Bytes *uint64 `protobuf:"varint,8,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
 	// Only stored, like `index`: `last` when the topic was created. It tells the topic from earlier ones of its name.
-	Incarnation   uint64           `protobuf:"varint,14,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Incarnation uint64 `protobuf:"varint,14,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// Only stored: the highest Feed.epoch so far.
+	LastFeedEpoch uint64           `protobuf:"varint,13,opt,name=last_feed_epoch,json=lastFeedEpoch,proto3" json:"last_feed_epoch,omitempty"`
 	Index         *TopicInfo_Index `protobuf:"bytes,15,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -204,6 +206,13 @@ func (x *TopicInfo) GetBytes() uint64 {
 func (x *TopicInfo) GetIncarnation() uint64 {
 	if x != nil {
 		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *TopicInfo) GetLastFeedEpoch() uint64 {
+	if x != nil {
+		return x.LastFeedEpoch
 	}
 	return 0
 }
@@ -1190,20 +1199,219 @@ func (x *DeleteConsumerResponse) GetDeleted() bool {
 	return false
 }
 
+type CreateFeedRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// As in CommitCursorRequest. A new consumer begins with the oldest message, and an existing one at its cursor. A topic
+	// has at most 100 feeds.
+	Consumer string `protobuf:"bytes,2,opt,name=consumer,proto3" json:"consumer,omitempty"`
+	// A message goes to the actor TYPE:SUBJECT, or to TYPE:_ if it has no subject that is a valid ID. The type must be
+	// durable. The feed waits while the type is unknown.
+	ActorType string `protobuf:"bytes,3,opt,name=actor_type,json=actorType,proto3" json:"actor_type,omitempty"`
+	// It gets the message's data as its JSON argument. Data that is not JSON becomes a dead letter of that actor.
+	Method        string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateFeedRequest) Reset() {
+	*x = CreateFeedRequest{}
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateFeedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateFeedRequest) ProtoMessage() {}
+
+func (x *CreateFeedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateFeedRequest.ProtoReflect.Descriptor instead.
+func (*CreateFeedRequest) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *CreateFeedRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *CreateFeedRequest) GetConsumer() string {
+	if x != nil {
+		return x.Consumer
+	}
+	return ""
+}
+
+func (x *CreateFeedRequest) GetActorType() string {
+	if x != nil {
+		return x.ActorType
+	}
+	return ""
+}
+
+func (x *CreateFeedRequest) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+type CreateFeedResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False if the feed existed.
+	Created       bool `protobuf:"varint,1,opt,name=created,proto3" json:"created,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateFeedResponse) Reset() {
+	*x = CreateFeedResponse{}
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateFeedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateFeedResponse) ProtoMessage() {}
+
+func (x *CreateFeedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateFeedResponse.ProtoReflect.Descriptor instead.
+func (*CreateFeedResponse) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *CreateFeedResponse) GetCreated() bool {
+	if x != nil {
+		return x.Created
+	}
+	return false
+}
+
+type TopicInfo_Feed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in CreateFeedRequest.
+	ActorType string `protobuf:"bytes,1,opt,name=actor_type,json=actorType,proto3" json:"actor_type,omitempty"`
+	Method    string `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
+	// Why it delivers nothing at the moment, although messages wait; empty if it does.
+	Paused string `protobuf:"bytes,3,opt,name=paused,proto3" json:"paused,omitempty"`
+	// These two are only stored. See durable/messaging/topic_feeds.h.
+	Epoch         uint64 `protobuf:"varint,14,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Busy          bool   `protobuf:"varint,15,opt,name=busy,proto3" json:"busy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicInfo_Feed) Reset() {
+	*x = TopicInfo_Feed{}
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicInfo_Feed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicInfo_Feed) ProtoMessage() {}
+
+func (x *TopicInfo_Feed) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicInfo_Feed.ProtoReflect.Descriptor instead.
+func (*TopicInfo_Feed) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 0}
+}
+
+func (x *TopicInfo_Feed) GetActorType() string {
+	if x != nil {
+		return x.ActorType
+	}
+	return ""
+}
+
+func (x *TopicInfo_Feed) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *TopicInfo_Feed) GetPaused() string {
+	if x != nil {
+		return x.Paused
+	}
+	return ""
+}
+
+func (x *TopicInfo_Feed) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *TopicInfo_Feed) GetBusy() bool {
+	if x != nil {
+		return x.Busy
+	}
+	return false
+}
+
 type TopicInfo_Consumer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The sequence number at which it continues.
 	Next uint64 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
 	// How often its cursor was rewound.
-	Rewinds       uint64 `protobuf:"varint,3,opt,name=rewinds,proto3" json:"rewinds,omitempty"`
+	Rewinds uint64 `protobuf:"varint,3,opt,name=rewinds,proto3" json:"rewinds,omitempty"`
+	// Absent unless the cluster runs this consumer.
+	Feed          *TopicInfo_Feed `protobuf:"bytes,4,opt,name=feed,proto3" json:"feed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TopicInfo_Consumer) Reset() {
 	*x = TopicInfo_Consumer{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[18]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1423,7 @@ func (x *TopicInfo_Consumer) String() string {
 func (*TopicInfo_Consumer) ProtoMessage() {}
 
 func (x *TopicInfo_Consumer) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[18]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1436,7 @@ func (x *TopicInfo_Consumer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicInfo_Consumer.ProtoReflect.Descriptor instead.
 func (*TopicInfo_Consumer) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 0}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 1}
 }
 
 func (x *TopicInfo_Consumer) GetName() string {
@@ -1250,6 +1458,13 @@ func (x *TopicInfo_Consumer) GetRewinds() uint64 {
 		return x.Rewinds
 	}
 	return 0
+}
+
+func (x *TopicInfo_Consumer) GetFeed() *TopicInfo_Feed {
+	if x != nil {
+		return x.Feed
+	}
+	return nil
 }
 
 // Nodes store this message, and `index` is theirs alone: no response has it. See durable/messaging/message_index.h.
@@ -1278,7 +1493,7 @@ type TopicInfo_Index struct {
 
 func (x *TopicInfo_Index) Reset() {
 	*x = TopicInfo_Index{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[19]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1505,7 @@ func (x *TopicInfo_Index) String() string {
 func (*TopicInfo_Index) ProtoMessage() {}
 
 func (x *TopicInfo_Index) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[19]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1518,7 @@ func (x *TopicInfo_Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicInfo_Index.ProtoReflect.Descriptor instead.
 func (*TopicInfo_Index) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 1}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 2}
 }
 
 func (x *TopicInfo_Index) GetBegin() uint64 {
@@ -1392,7 +1607,7 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xdd\x05\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xc0\a\n" +
 	"\tTopicInfo\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\fmax_messages\x18\x02 \x01(\x04R\vmaxMessages\x12\x14\n" +
@@ -1403,12 +1618,21 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"max_age_ms\x18\x06 \x01(\x04R\bmaxAgeMs\x12\x1b\n" +
 	"\tmax_bytes\x18\a \x01(\x04R\bmaxBytes\x12\x19\n" +
 	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x12 \n" +
-	"\vincarnation\x18\x0e \x01(\x04R\vincarnation\x12:\n" +
-	"\x05index\x18\x0f \x01(\v2$.troupe.messaging.v1.TopicInfo.IndexR\x05index\x1aL\n" +
+	"\vincarnation\x18\x0e \x01(\x04R\vincarnation\x12&\n" +
+	"\x0flast_feed_epoch\x18\r \x01(\x04R\rlastFeedEpoch\x12:\n" +
+	"\x05index\x18\x0f \x01(\v2$.troupe.messaging.v1.TopicInfo.IndexR\x05index\x1a\x7f\n" +
+	"\x04Feed\x12\x1d\n" +
+	"\n" +
+	"actor_type\x18\x01 \x01(\tR\tactorType\x12\x16\n" +
+	"\x06method\x18\x02 \x01(\tR\x06method\x12\x16\n" +
+	"\x06paused\x18\x03 \x01(\tR\x06paused\x12\x14\n" +
+	"\x05epoch\x18\x0e \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04busy\x18\x0f \x01(\bR\x04busy\x1a\x85\x01\n" +
 	"\bConsumer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x18\n" +
-	"\arewinds\x18\x03 \x01(\x04R\arewinds\x1a\x99\x02\n" +
+	"\arewinds\x18\x03 \x01(\x04R\arewinds\x127\n" +
+	"\x04feed\x18\x04 \x01(\v2#.troupe.messaging.v1.TopicInfo.FeedR\x04feed\x1a\x99\x02\n" +
 	"\x05Index\x12\x14\n" +
 	"\x05begin\x18\x01 \x01(\x04R\x05begin\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x04R\x03end\x12\x14\n" +
@@ -1508,7 +1732,15 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\"2\n" +
 	"\x16DeleteConsumerResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x01(\bR\adeleted2\xb6\a\n" +
+	"\adeleted\x18\x01 \x01(\bR\adeleted\"|\n" +
+	"\x11CreateFeedRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1a\n" +
+	"\bconsumer\x18\x02 \x01(\tR\bconsumer\x12\x1d\n" +
+	"\n" +
+	"actor_type\x18\x03 \x01(\tR\tactorType\x12\x16\n" +
+	"\x06method\x18\x04 \x01(\tR\x06method\".\n" +
+	"\x12CreateFeedResponse\x12\x18\n" +
+	"\acreated\x18\x01 \x01(\bR\acreated2\x95\b\n" +
 	"\x13DurableTopicService\x12`\n" +
 	"\vCreateTopic\x12'.troupe.messaging.v1.CreateTopicRequest\x1a(.troupe.messaging.v1.CreateTopicResponse\x12V\n" +
 	"\vUpdateTopic\x12'.troupe.messaging.v1.UpdateTopicRequest\x1a\x1e.troupe.messaging.v1.TopicInfo\x12`\n" +
@@ -1521,7 +1753,9 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"AppendOnce\x12\".troupe.messaging.v1.AppendRequest\x1a#.troupe.messaging.v1.AppendResponse\x12N\n" +
 	"\x05Fetch\x12!.troupe.messaging.v1.FetchRequest\x1a\".troupe.messaging.v1.FetchResponse\x12c\n" +
 	"\fCommitCursor\x12(.troupe.messaging.v1.CommitCursorRequest\x1a).troupe.messaging.v1.CommitCursorResponse\x12i\n" +
-	"\x0eDeleteConsumer\x12*.troupe.messaging.v1.DeleteConsumerRequest\x1a+.troupe.messaging.v1.DeleteConsumerResponseB!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3"
+	"\x0eDeleteConsumer\x12*.troupe.messaging.v1.DeleteConsumerRequest\x1a+.troupe.messaging.v1.DeleteConsumerResponse\x12]\n" +
+	"\n" +
+	"CreateFeed\x12&.troupe.messaging.v1.CreateFeedRequest\x1a'.troupe.messaging.v1.CreateFeedResponseB!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3"
 
 var (
 	file_troupe_messaging_v1_durable_topics_proto_rawDescOnce sync.Once
@@ -1535,7 +1769,7 @@ func file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP() []byte {
 	return file_troupe_messaging_v1_durable_topics_proto_rawDescData
 }
 
-var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_troupe_messaging_v1_durable_topics_proto_goTypes = []any{
 	(*StoredMessage)(nil),          // 0: troupe.messaging.v1.StoredMessage
 	(*TopicInfo)(nil),              // 1: troupe.messaging.v1.TopicInfo
@@ -1555,47 +1789,53 @@ var file_troupe_messaging_v1_durable_topics_proto_goTypes = []any{
 	(*CommitCursorResponse)(nil),   // 15: troupe.messaging.v1.CommitCursorResponse
 	(*DeleteConsumerRequest)(nil),  // 16: troupe.messaging.v1.DeleteConsumerRequest
 	(*DeleteConsumerResponse)(nil), // 17: troupe.messaging.v1.DeleteConsumerResponse
-	(*TopicInfo_Consumer)(nil),     // 18: troupe.messaging.v1.TopicInfo.Consumer
-	(*TopicInfo_Index)(nil),        // 19: troupe.messaging.v1.TopicInfo.Index
-	(*actorv1.CallId)(nil),         // 20: troupe.actor.v1.CallId
+	(*CreateFeedRequest)(nil),      // 18: troupe.messaging.v1.CreateFeedRequest
+	(*CreateFeedResponse)(nil),     // 19: troupe.messaging.v1.CreateFeedResponse
+	(*TopicInfo_Feed)(nil),         // 20: troupe.messaging.v1.TopicInfo.Feed
+	(*TopicInfo_Consumer)(nil),     // 21: troupe.messaging.v1.TopicInfo.Consumer
+	(*TopicInfo_Index)(nil),        // 22: troupe.messaging.v1.TopicInfo.Index
+	(*actorv1.CallId)(nil),         // 23: troupe.actor.v1.CallId
 }
 var file_troupe_messaging_v1_durable_topics_proto_depIdxs = []int32{
-	18, // 0: troupe.messaging.v1.TopicInfo.consumers:type_name -> troupe.messaging.v1.TopicInfo.Consumer
-	19, // 1: troupe.messaging.v1.TopicInfo.index:type_name -> troupe.messaging.v1.TopicInfo.Index
-	20, // 2: troupe.messaging.v1.CreateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	20, // 3: troupe.messaging.v1.UpdateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	20, // 4: troupe.messaging.v1.DeleteTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	21, // 0: troupe.messaging.v1.TopicInfo.consumers:type_name -> troupe.messaging.v1.TopicInfo.Consumer
+	22, // 1: troupe.messaging.v1.TopicInfo.index:type_name -> troupe.messaging.v1.TopicInfo.Index
+	23, // 2: troupe.messaging.v1.CreateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	23, // 3: troupe.messaging.v1.UpdateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	23, // 4: troupe.messaging.v1.DeleteTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
 	1,  // 5: troupe.messaging.v1.ListTopicsResponse.topics:type_name -> troupe.messaging.v1.TopicInfo
 	0,  // 6: troupe.messaging.v1.AppendRequest.messages:type_name -> troupe.messaging.v1.StoredMessage
-	20, // 7: troupe.messaging.v1.AppendRequest.request_id:type_name -> troupe.actor.v1.CallId
+	23, // 7: troupe.messaging.v1.AppendRequest.request_id:type_name -> troupe.actor.v1.CallId
 	0,  // 8: troupe.messaging.v1.FetchResponse.messages:type_name -> troupe.messaging.v1.StoredMessage
-	20, // 9: troupe.messaging.v1.CommitCursorRequest.request_id:type_name -> troupe.actor.v1.CallId
-	20, // 10: troupe.messaging.v1.DeleteConsumerRequest.request_id:type_name -> troupe.actor.v1.CallId
-	2,  // 11: troupe.messaging.v1.DurableTopicService.CreateTopic:input_type -> troupe.messaging.v1.CreateTopicRequest
-	3,  // 12: troupe.messaging.v1.DurableTopicService.UpdateTopic:input_type -> troupe.messaging.v1.UpdateTopicRequest
-	5,  // 13: troupe.messaging.v1.DurableTopicService.DeleteTopic:input_type -> troupe.messaging.v1.DeleteTopicRequest
-	7,  // 14: troupe.messaging.v1.DurableTopicService.DescribeTopic:input_type -> troupe.messaging.v1.DescribeTopicRequest
-	8,  // 15: troupe.messaging.v1.DurableTopicService.ListTopics:input_type -> troupe.messaging.v1.ListTopicsRequest
-	10, // 16: troupe.messaging.v1.DurableTopicService.Append:input_type -> troupe.messaging.v1.AppendRequest
-	10, // 17: troupe.messaging.v1.DurableTopicService.AppendOnce:input_type -> troupe.messaging.v1.AppendRequest
-	12, // 18: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
-	14, // 19: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
-	16, // 20: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
-	4,  // 21: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
-	1,  // 22: troupe.messaging.v1.DurableTopicService.UpdateTopic:output_type -> troupe.messaging.v1.TopicInfo
-	6,  // 23: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
-	1,  // 24: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
-	9,  // 25: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
-	11, // 26: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
-	11, // 27: troupe.messaging.v1.DurableTopicService.AppendOnce:output_type -> troupe.messaging.v1.AppendResponse
-	13, // 28: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
-	15, // 29: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
-	17, // 30: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
-	21, // [21:31] is the sub-list for method output_type
-	11, // [11:21] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	23, // 9: troupe.messaging.v1.CommitCursorRequest.request_id:type_name -> troupe.actor.v1.CallId
+	23, // 10: troupe.messaging.v1.DeleteConsumerRequest.request_id:type_name -> troupe.actor.v1.CallId
+	20, // 11: troupe.messaging.v1.TopicInfo.Consumer.feed:type_name -> troupe.messaging.v1.TopicInfo.Feed
+	2,  // 12: troupe.messaging.v1.DurableTopicService.CreateTopic:input_type -> troupe.messaging.v1.CreateTopicRequest
+	3,  // 13: troupe.messaging.v1.DurableTopicService.UpdateTopic:input_type -> troupe.messaging.v1.UpdateTopicRequest
+	5,  // 14: troupe.messaging.v1.DurableTopicService.DeleteTopic:input_type -> troupe.messaging.v1.DeleteTopicRequest
+	7,  // 15: troupe.messaging.v1.DurableTopicService.DescribeTopic:input_type -> troupe.messaging.v1.DescribeTopicRequest
+	8,  // 16: troupe.messaging.v1.DurableTopicService.ListTopics:input_type -> troupe.messaging.v1.ListTopicsRequest
+	10, // 17: troupe.messaging.v1.DurableTopicService.Append:input_type -> troupe.messaging.v1.AppendRequest
+	10, // 18: troupe.messaging.v1.DurableTopicService.AppendOnce:input_type -> troupe.messaging.v1.AppendRequest
+	12, // 19: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
+	14, // 20: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
+	16, // 21: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
+	18, // 22: troupe.messaging.v1.DurableTopicService.CreateFeed:input_type -> troupe.messaging.v1.CreateFeedRequest
+	4,  // 23: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
+	1,  // 24: troupe.messaging.v1.DurableTopicService.UpdateTopic:output_type -> troupe.messaging.v1.TopicInfo
+	6,  // 25: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
+	1,  // 26: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
+	9,  // 27: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
+	11, // 28: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
+	11, // 29: troupe.messaging.v1.DurableTopicService.AppendOnce:output_type -> troupe.messaging.v1.AppendResponse
+	13, // 30: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
+	15, // 31: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
+	17, // 32: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
+	19, // 33: troupe.messaging.v1.DurableTopicService.CreateFeed:output_type -> troupe.messaging.v1.CreateFeedResponse
+	23, // [23:34] is the sub-list for method output_type
+	12, // [12:23] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_troupe_messaging_v1_durable_topics_proto_init() }
@@ -1615,7 +1855,7 @@ func file_troupe_messaging_v1_durable_topics_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_messaging_v1_durable_topics_proto_rawDesc), len(file_troupe_messaging_v1_durable_topics_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -31,6 +31,7 @@ const (
 	DurableTopicService_Fetch_FullMethodName          = "/troupe.messaging.v1.DurableTopicService/Fetch"
 	DurableTopicService_CommitCursor_FullMethodName   = "/troupe.messaging.v1.DurableTopicService/CommitCursor"
 	DurableTopicService_DeleteConsumer_FullMethodName = "/troupe.messaging.v1.DurableTopicService/DeleteConsumer"
+	DurableTopicService_CreateFeed_FullMethodName     = "/troupe.messaging.v1.DurableTopicService/CreateFeed"
 )
 
 // DurableTopicServiceClient is the client API for DurableTopicService service.
@@ -62,8 +63,12 @@ type DurableTopicServiceClient interface {
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
 	// Creates the consumer if it is new. A cursor moves backwards only with `rewind`.
 	CommitCursor(ctx context.Context, in *CommitCursorRequest, opts ...grpc.CallOption) (*CommitCursorResponse, error)
-	// Deletes a consumer's cursor. The messages stay.
+	// Deletes a consumer's cursor, and ends its feed if it has one. The messages stay.
 	DeleteConsumer(ctx context.Context, in *DeleteConsumerRequest, opts ...grpc.CallOption) (*DeleteConsumerResponse, error)
+	// Makes the cluster run a consumer, which sends each message once, and in order, to the durable actor of its subject.
+	// It may be repeated. ALREADY_EXISTS if the consumer feeds another type or method. It needs the permissions to
+	// subscribe to the topic and to call the whole type, and cluster version 15.
+	CreateFeed(ctx context.Context, in *CreateFeedRequest, opts ...grpc.CallOption) (*CreateFeedResponse, error)
 }
 
 type durableTopicServiceClient struct {
@@ -174,6 +179,16 @@ func (c *durableTopicServiceClient) DeleteConsumer(ctx context.Context, in *Dele
 	return out, nil
 }
 
+func (c *durableTopicServiceClient) CreateFeed(ctx context.Context, in *CreateFeedRequest, opts ...grpc.CallOption) (*CreateFeedResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CreateFeedResponse)
+	err := c.cc.Invoke(ctx, DurableTopicService_CreateFeed_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // DurableTopicServiceServer is the server API for DurableTopicService service.
 // All implementations must embed UnimplementedDurableTopicServiceServer
 // for forward compatibility.
@@ -203,8 +218,12 @@ type DurableTopicServiceServer interface {
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
 	// Creates the consumer if it is new. A cursor moves backwards only with `rewind`.
 	CommitCursor(context.Context, *CommitCursorRequest) (*CommitCursorResponse, error)
-	// Deletes a consumer's cursor. The messages stay.
+	// Deletes a consumer's cursor, and ends its feed if it has one. The messages stay.
 	DeleteConsumer(context.Context, *DeleteConsumerRequest) (*DeleteConsumerResponse, error)
+	// Makes the cluster run a consumer, which sends each message once, and in order, to the durable actor of its subject.
+	// It may be repeated. ALREADY_EXISTS if the consumer feeds another type or method. It needs the permissions to
+	// subscribe to the topic and to call the whole type, and cluster version 15.
+	CreateFeed(context.Context, *CreateFeedRequest) (*CreateFeedResponse, error)
 	mustEmbedUnimplementedDurableTopicServiceServer()
 }
 
@@ -244,6 +263,9 @@ func (UnimplementedDurableTopicServiceServer) CommitCursor(context.Context, *Com
 }
 func (UnimplementedDurableTopicServiceServer) DeleteConsumer(context.Context, *DeleteConsumerRequest) (*DeleteConsumerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteConsumer not implemented")
+}
+func (UnimplementedDurableTopicServiceServer) CreateFeed(context.Context, *CreateFeedRequest) (*CreateFeedResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CreateFeed not implemented")
 }
 func (UnimplementedDurableTopicServiceServer) mustEmbedUnimplementedDurableTopicServiceServer() {}
 func (UnimplementedDurableTopicServiceServer) testEmbeddedByValue()                             {}
@@ -446,6 +468,24 @@ func _DurableTopicService_DeleteConsumer_Handler(srv interface{}, ctx context.Co
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DurableTopicService_CreateFeed_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CreateFeedRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DurableTopicServiceServer).CreateFeed(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DurableTopicService_CreateFeed_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DurableTopicServiceServer).CreateFeed(ctx, req.(*CreateFeedRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // DurableTopicService_ServiceDesc is the grpc.ServiceDesc for DurableTopicService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -492,6 +532,10 @@ var DurableTopicService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeleteConsumer",
 			Handler:    _DurableTopicService_DeleteConsumer_Handler,
+		},
+		{
+			MethodName: "CreateFeed",
+			Handler:    _DurableTopicService_CreateFeed_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -37,6 +37,7 @@ dart analyze --fatal-infos guide.dart
 
 for program in driver example; do dart compile exe --verbosity=warning "$program.dart" -o "$target/$program"; done
 lacks='"watch", "txn", "get_many", "scan", "locks", "hosting", "batches", "jobs", "routing"'
+lacks+=', "workflows", "throttle", "feed"'
 printf '{"transport": "websocket", "lacks": [%s]}\n' "$lacks" >"$target/driver.json"
 
 "$sdk/../typescript/install_launcher.sh" "$target"

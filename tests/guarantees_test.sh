@@ -18,7 +18,8 @@ test_names() {
     grep -oE '\bTEST(_F|_P)?\( *[A-Za-z0-9_]+, *[A-Za-z0-9_]+ *\)' | sed -E 's/^TEST(_F|_P)?\( *//; s/, */./; s/ *\)$//'
   awk '
     /^class / { suite = $2; sub(/[(:].*/, "", suite) }
-    /^    def test_/ { name = $2; sub(/\(.*/, "", name); print suite "." name }' tests/process/*/*_test.py
+    /^    def test_/ { name = $2; sub(/\(.*/, "", name); print suite "." name }' tests/process/*/*_test.py \
+    clients/conformance/*_scenarios.py
 }
 
 # Prints what is wrong with the page $1. $2 is a file with the names of all tests.

@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import re
+import shlex
 import subprocess
 import sys
 import threading
@@ -12,7 +13,7 @@ import grpc
 import claims
 import node
 
-from troupe.actor.v1 import actor_pb2
+from troupe.actor.v1 import actor_pb2, virtual_pb2, virtual_pb2_grpc
 from troupe.tracing.v1 import tracing_pb2, tracing_pb2_grpc
 
 SDK = os.path.join(node.RUNFILES, "clients/python")
@@ -36,7 +37,7 @@ with client, troupe.trace(sys.argv[1]):
     client.actor("relay", "1").ask("run", timeout=30)
 """
 
-# Appends 60 orders of three customers, kills a process halfway, and prints what each customer's actor has handled.
+# Appends a bad record and 60 orders of three customers, kills a process halfway, and prints what each customer's actor has handled.
 ORDERS = """
 import json, os, signal, time, troupe
 
@@ -50,6 +51,7 @@ def handled(customer, last):
         time.sleep(0.05)
     return client.actor("mailer", customer).wait_idle().state
 
+orders.append("not JSON", subject="b")
 for number in range(60):
     orders.append(json.dumps({"id": number}), subject="abc"[number % 3])
     if number == 15:
@@ -58,6 +60,18 @@ for number in range(60):
         os.kill(VICTIM, signal.SIGKILL)
 for last, customer in enumerate("abc", start=57):
     print(handled(customer, last))
+"""
+
+# Prints how the runs have ended that the commands of the workflow guide start.
+OUTCOMES = """
+import troupe
+
+client = troupe.Client()
+print(client.workflow("order", "18").result(timeout=30))
+try:
+    client.workflow("order", "19").result(timeout=30)
+except troupe.TroupeError:
+    print(client.workflow("order", "19").status().status)
 """
 
 
@@ -156,6 +170,25 @@ class PythonGuideTest(node.NodeTest):
         victim, _ = self.start_program(code), self.start_program(code)
         self.assertEqual(self.output_of(ORDERS.replace("VICTIM", str(victim.pid))),
                          [str(list(range(first, 60, 3))) for first in range(3)])
+
+    def test_the_workflow_ships_approved_orders_and_refunds_a_cancelled_one(self) -> None:
+        page = "docs/guides/workflows.md"
+        worker_code, client_code, *_fragments = python_blocks(page)
+        worker = self.start_program(worker_code, stdout=subprocess.PIPE, text=True)
+        types = virtual_pb2_grpc.VirtualActorServiceStub(self.cluster[0].channel)
+        node.wait_until("the worker has connected", lambda: "order" in [
+            each.name for each in types.ListTypes(virtual_pb2.ListTypesRequest(), timeout=node.DEADLINE).types])
+        self.assert_prints_its_comments(client_code)
+
+        (commands,) = re.findall(r"^```sh\n(.*?)^```", node.read_text(page), re.MULTILINE | re.DOTALL)
+        for command in commands.splitlines():
+            subprocess.run([node.CLI, "--endpoint=" + self.cluster[0].address, *shlex.split(command)[1:]],
+                           env=node.clean_environment(), timeout=node.DEADLINE, check=True)
+        self.assertEqual(self.output_of(OUTCOMES), ["a parcel of milk", "cancelled"])
+        worker.kill()
+        # Steps print from several threads, and may run again.
+        self.assertEqual(set(re.findall(r"charging \d+|refunding payment-1", worker.communicate()[0])),
+                         {"charging 900", "charging 120", "charging 350", "refunding payment-1"})
 
     def test_one_trace_follows_the_calls_of_handlers(self):
         self.assertEqual(self.start_program(RELAY, f"00-{TRACE}-{SPAN}-01").wait(2 * node.DEADLINE), 0)

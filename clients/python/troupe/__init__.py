@@ -12,16 +12,34 @@ from ._coordination import AsyncLease, AsyncLock
 from ._credentials import Tls
 from ._elections import Holder
 from ._encoding import Duration
+from ._flow import Flow, Handle
 from ._kv import AsyncWatch, Changes, Entry, Event
 from ._management import ActorStatus, DeadLetter, Replayed
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
 from ._state_pools import Add, AsyncStatePool, Remove, State, Update
+from ._steps import Step, Steps
 from ._streams import AsyncFeed, AsyncService
-from ._sync import Actor, Client, Feed, Lease, Listener, Lock, Pool, Service, StatePool, Subscription, Topic, Watch
+from ._sync import (
+    Actor,
+    Client,
+    Feed,
+    Lease,
+    Listener,
+    Lock,
+    Pool,
+    Service,
+    StatePool,
+    Subscription,
+    Topic,
+    Watch,
+    WorkflowRun,
+)
 from ._topics import AsyncTopic, Batch, Record, TopicInfo
 from ._tracing import trace, traceparent
 from ._worker import RetryPolicy, Worker, internal, on_activate, on_passivate, on_reply, read_only
 from ._worker_pools import AsyncPool, Task
+from ._workflow_runs import AsyncWorkflowRun
+from ._workflow_status import LogEntry, WorkflowStatus
 from .errors import (
     AbortedError,
     AccessError,
@@ -38,6 +56,7 @@ from .errors import (
     TroupeError,
     UnavailableError,
     UnknownOutcomeError,
+    WorkflowCancelledError,
 )
 
 __all__ = [
@@ -58,6 +77,7 @@ __all__ = [
     "AsyncSubscription",
     "AsyncTopic",
     "AsyncWatch",
+    "AsyncWorkflowRun",
     "Batch",
     "Changes",
     "Client",
@@ -73,12 +93,15 @@ __all__ = [
     "Event",
     "FailedPreconditionError",
     "Feed",
+    "Flow",
     "Gap",
+    "Handle",
     "Holder",
     "InvalidArgumentError",
     "Lease",
     "Listener",
     "Lock",
+    "LogEntry",
     "Message",
     "NotFoundError",
     "OutOfRangeError",
@@ -95,6 +118,8 @@ __all__ = [
     "Service",
     "State",
     "StatePool",
+    "Step",
+    "Steps",
     "Subscription",
     "Task",
     "Tls",
@@ -106,6 +131,9 @@ __all__ = [
     "Update",
     "Watch",
     "Worker",
+    "WorkflowCancelledError",
+    "WorkflowRun",
+    "WorkflowStatus",
     "internal",
     "on_activate",
     "on_passivate",

@@ -1,4 +1,4 @@
-"""Reads the annotation of a method's argument, and warns if it names a type that the method may not get."""
+"""Reads the annotations of a handler, and warns if its argument has a type that the handler may not get."""
 
 import contextlib
 import dataclasses
@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ._equality import is_model
-from ._shapes import resolve
+from ._shapes import ANY, Shape, resolve, shape_of
 from ._streams import log
 from ._text_forms import TEXT_FORMS
 
@@ -17,9 +17,33 @@ from ._text_forms import TEXT_FORMS
 def argument_hint(function: Callable[..., Any], where: str, fallback_names: dict[str, Any] | None = None) -> Any:
     """The other annotations are not evaluated, since they may name what only a type checker imports."""
     parameter = list(inspect.signature(function).parameters.values())[:3][-1]
-    if parameter.annotation is parameter.empty:
+    return _evaluated(parameter.annotation, function, where, fallback_names)
+
+
+def input_shape(function: Callable[..., Any], where: str) -> Shape:
+    """For a step or a workflow, whose argument follows its Context or Flow."""
+    parameter = list(inspect.signature(function).parameters.values())[:2][-1]
+    return _shape(_evaluated(parameter.annotation, function, where), f"the argument of {where}")
+
+
+def result_shape(function: Callable[..., Any], where: str) -> Shape:
+    hint = _evaluated(inspect.signature(function).return_annotation, function, where)
+    return ANY if hint in (typing.NoReturn, typing.Never) else _shape(hint, f"the result of {where}")
+
+
+def _shape(hint: Any, what: str) -> Shape:
+    try:
+        return shape_of(hint)
+    except TypeError as error:
+        raise TypeError(f"{what}: {error}") from None
+
+
+def _evaluated(
+    annotation: Any, function: Callable[..., Any], where: str, fallback_names: dict[str, Any] | None = None
+) -> Any:
+    if annotation is inspect.Parameter.empty:
         return Any
-    alone = types.SimpleNamespace(__annotations__={"argument": parameter.annotation})
+    alone = types.SimpleNamespace(__annotations__={"argument": annotation})
     names = (fallback_names or {}) | getattr(inspect.unwrap(function), "__globals__", {})
     return resolve(alone, where, names)["argument"]
 

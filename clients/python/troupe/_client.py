@@ -25,6 +25,7 @@ from ._streams import AsyncFeed, AsyncService
 from ._topics import AsyncTopic
 from ._worker import Worker
 from ._worker_pools import AsyncPool
+from ._workflow_runs import AsyncWorkflowRun, run_name
 from .errors import InvalidArgumentError
 
 
@@ -115,6 +116,10 @@ class AsyncClient(KeyValue):
         Its status has the state as a `state_type`, or else as plain JSON.
         """
         return AsyncActor(self._connection, type if id is None else f"{type}:{id}", state_type or Any)
+
+    def workflow(self, name: str, id: str, *, result_type: type[S] | None = None) -> AsyncWorkflowRun[S]:
+        """Refers to the run `id` of a workflow. It makes no call. The result is a `result_type`, or else plain JSON."""
+        return AsyncWorkflowRun(self._connection, run_name(name, id), result_type or Any)
 
     def list_actors(self, type: str, *, timeout: Duration | None = None) -> AsyncIterator[str]:
         """Yields "type:id" for each actor that has stored data, in no order. `timeout` applies to each page."""

@@ -18,7 +18,7 @@ from .errors import ClosedError, Code, InvalidArgumentError, TroupeError, error_
 if TYPE_CHECKING:
     import typing_extensions
 
-    from ._worker import ActorType
+    from ._actor_types import ActorType
 
     S = typing_extensions.TypeVar("S", default=Any)
     R = typing_extensions.TypeVar("R", default=Any)

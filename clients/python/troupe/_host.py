@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Callable, Collection
 from typing import Any, Protocol
 
 from . import _actors
+from ._actor_types import Method, UnreadableStateError
 from ._asks import Asker, Asks
 from ._callers import calling_as
 from ._connection import JOBS_VERSION, Connection, Rpc
@@ -24,7 +25,7 @@ from ._proto import host_pb2 as pb
 from ._shapes import ANY
 from ._streams import AsyncService, start
 from ._tracing import trace
-from ._worker import Method, Worker
+from ._worker import Worker
 from .errors import (
     Code,
     DoNotRetryError,
@@ -148,7 +149,13 @@ class _Invocation:
         for turn in self._wire.turns:
             if self._job.cancelled.is_set():
                 return
-            outcome = await self._outcome(turn, state)
+            try:
+                outcome = await self._outcome(turn, state)
+            except UnreadableStateError as error:
+                # A result has turns or this error. After finished turns, the message comes again as the first one.
+                if not self._result.turns:
+                    self._result.state_error = describe(error, f"loading the state of {self._wire.actor!r}")[1]
+                break
             self._result.turns.append(outcome)
             deletes = outcome.deletes_state or outcome.deletes_actor
             state = self._type.initial_state if deletes else outcome.state_json or state
@@ -185,6 +192,8 @@ class _Invocation:
         self.message_id, self._asks = turn.message_id, Asks(self._session.asker)
         try:
             return await self._turn(turn, state)
+        except UnreadableStateError:
+            raise
         except Exception as error:
             return self._failure(turn, error, invalid_result=isinstance(deciding_error(error), InvalidEffectError))
         finally:

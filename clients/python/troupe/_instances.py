@@ -5,11 +5,11 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
+from ._actor_types import ActorType
 from ._context import Context
 from ._handlers import Handlers, Job, describe
 from ._proto import host_pb2 as pb
 from ._streams import log
-from ._worker import ActorType
 from .errors import FailedPreconditionError
 
 _HOOK_TIME = 5.0

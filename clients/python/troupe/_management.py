@@ -4,7 +4,7 @@ import asyncio
 import dataclasses
 import datetime
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ._connection import JOBS_VERSION, Connection, Rpc, time_left
@@ -132,32 +132,58 @@ def _status(wire: pb.ActorStatus, shape: Shape) -> ActorStatus:
     )
 
 
-async def _poll(connection: Connection, actor: str, wait: float, timeout: Duration | None) -> pb.ActorStatus:
-    request = pb.GetActorStatusRequest(actor=to_text(actor, "the actor's name"), wait_ms=to_millis(wait or None))
+async def poll(
+    connection: Connection, actor: str, wait: float, timeout: Duration | None, after_version: int | None = None
+) -> pb.ActorStatus:
+    request = pb.GetActorStatusRequest(
+        actor=to_text(actor, "the actor's name"), wait_ms=to_millis(wait or None), after_version=after_version
+    )
     timeout = await connection.require_version(JOBS_VERSION, "an actor's status", timeout)
     return await connection.call(_STATUS, request, timeout, hold=wait)
 
 
 async def status(connection: Connection, actor: str, shape: Shape, timeout: Duration | None) -> ActorStatus:
-    return _status(await _poll(connection, actor, 0, timeout), shape)
+    return _status(await poll(connection, actor, 0, timeout), shape)
 
 
 async def wait_idle(connection: Connection, actor: str, shape: Shape, timeout: Duration | None) -> ActorStatus:
+    def obstacle(wire: pb.ActorStatus) -> str:
+        return "" if wire.idle else wire.last_error or "it still has work"
+
+    return _status(await wait_for(connection, actor, "idle", obstacle, timeout), shape)
+
+
+async def wait_for(
+    connection: Connection,
+    actor: str,
+    goal: str,
+    obstacle: Callable[[pb.ActorStatus], str],
+    timeout: Duration | None,
+    *,
+    at_each_commit: bool = False,
+) -> pb.ActorStatus:
+    """Returns the first status for which `obstacle` is empty. A node answers at idleness, or else `at_each_commit`."""
     budget = connection.budget(timeout)
     deadline, margin = time.monotonic() + budget, min(_ANSWER_TIME, budget / 5)
     backoff, cause = pauses(1), "no node has answered"
+    version: int | None = None
     while (left := deadline - time.monotonic()) > margin:
-        wait, next_poll = min(left - margin, _LONG_POLL), time.monotonic() + next(backoff)
+        # The wait for a commit needs a version, which the first call only fetches.
+        wait = 0 if at_each_commit and version is None else min(left - margin, _LONG_POLL)
+        next_poll = time.monotonic() + next(backoff)
         try:
-            wire = await _poll(connection, actor, wait, min(left, _MAX_POLL_TIMEOUT))
-            if wire.idle:
-                return _status(wire, shape)
-            cause = wire.last_error or "it still has work"
+            wire = await poll(connection, actor, wait, min(left, _MAX_POLL_TIMEOUT), version)
+            if not (cause := obstacle(wire)):
+                return wire
+            # An older node answers early with the same version, so only a new version skips the pause.
+            if at_each_commit and wire.version != version:
+                version, backoff = wire.version, pauses(1)
+                continue
         except (UnavailableError, DeadlineExceededError, OverloadedError) as error:
             cause = str(error)
         await asyncio.sleep(min(next_poll, deadline) - time.monotonic())
     await asyncio.sleep(left)
-    raise DeadlineExceededError(f"{actor} was not reported idle within {budget:g} s: {cause}")
+    raise DeadlineExceededError(f"{actor} was not reported {goal} within {budget:g} s: {cause}")
 
 
 async def delete(connection: Connection, actor: str, timeout: Duration | None) -> bool:

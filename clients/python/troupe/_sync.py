@@ -20,6 +20,8 @@ from ._state_pools import AsyncStatePool
 from ._streams import AsyncFeed, AsyncService
 from ._topics import AsyncTopic
 from ._worker_pools import AsyncPool
+from ._workflow_runs import AsyncWorkflowRun
+from ._workflow_status import WorkflowStatus
 from .errors import DeadlineExceededError, TroupeError, UnknownOutcomeError
 
 A = TypeVar("A")
@@ -232,6 +234,25 @@ class Actor(_Facade[AsyncActor[S]]):
         return run(self.aio.wait_idle(limit), limit)
 
 
+class WorkflowRun(_Facade[AsyncWorkflowRun[S]]):
+    """See AsyncWorkflowRun."""
+
+    start = _blocking(AsyncWorkflowRun.start)
+    signal = _blocking(AsyncWorkflowRun.signal)
+    cancel = _blocking(AsyncWorkflowRun.cancel)
+    delete = _blocking(AsyncWorkflowRun.delete)
+
+    def status(self, *, timeout: Duration | None = None) -> WorkflowStatus[S]:
+        """The run's committed progress. It needs no worker. See `AsyncWorkflowRun.status`."""
+        limit = self.aio._connection.budget(timeout)
+        return run(self.aio.status(timeout=limit), limit)
+
+    def result(self, timeout: Duration | None = None) -> S:
+        """Waits for the run to finish, and returns its result or raises its error. See `AsyncWorkflowRun.result`."""
+        limit = self.aio._connection.budget(timeout)
+        return run(self.aio.result(limit), limit)
+
+
 class Topic(_Facade[AsyncTopic]):
     """See AsyncTopic."""
 
@@ -346,6 +367,10 @@ class Client(_Scoped[AsyncClient]):
     def actor(self, type: str, id: str | None = None, *, state_type: type[S] | None = None) -> Actor[S]:
         """A handle for calls to an actor. See `AsyncClient.actor`."""
         return Actor(self.aio.actor(type, id, state_type=state_type))
+
+    def workflow(self, name: str, id: str, *, result_type: type[S] | None = None) -> WorkflowRun[S]:
+        """A handle for the run `id` of a workflow. See `AsyncClient.workflow`."""
+        return WorkflowRun(self.aio.workflow(name, id, result_type=result_type))
 
     def topic(self, name: str) -> Topic:
         """A handle for the durable topic of this name. It makes no call."""

@@ -1,19 +1,22 @@
 """What an application writes to host actors: their declarations."""
 
 import dataclasses
+import datetime
 import functools
 import inspect
-import json
 import math
 import typing
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from ._actor_types import ActorType, Method, accepts
 from ._annotations import argument_hint, warn_if_not_applied
 from ._context import Outcome, decode_outcome
-from ._encoding import BadValueError, Duration, normalize, to_count, to_millis
+from ._encoding import BadValueError, Duration, to_count, to_millis
 from ._proto import host_pb2
-from ._shapes import ANY, Shape, is_typed, read_back, shape_of
+from ._shapes import ANY, is_typed, read_back, shape_of
+from ._steps import Steps
+from ._workflow_actor import Workflow
 from .errors import InvalidArgumentError
 
 C = TypeVar("C", bound=type)
@@ -97,65 +100,11 @@ def on_passivate(method: F) -> F:
     return method
 
 
-@dataclasses.dataclass(frozen=True)
-class Method:
-    read_only: bool
-    takes_argument: bool
-    needs_argument: bool
-    is_async: bool
-    takes_outcome: bool
-    # Converts the parsed argument, and gets its name for errors.
-    decode: Callable[[Any, str], Any]
-
-
-@dataclasses.dataclass(frozen=True)
-class ActorType:
-    declaration: host_pb2.HostRequest.Type
-    factory: Callable[[], Any]
-    methods: dict[str, Method]
-    initial_state: str
-    migrate: Callable[[Any, int], Any] | None
-    state_shape: Shape
-    # The names of the hooks, or empty.
-    on_activate: str
-    on_passivate: str
-
-    def decode_state(self, text: str) -> Any:
-        return self.state_shape.decode(json.loads(text), "state")
-
-    def normalize_state(self, text: str) -> str:
-        """Returns a stored state as `encode_state` would, so that a comparison of texts detects a change."""
-        return normalize(text) if self.state_shape is ANY else self.state_shape.encode(self.decode_state(text), "state")
-
-    def encode_state(self, state: object, unchanged: str) -> str:
-        try:
-            text = self.state_shape.encode(state, "state")
-        except BadValueError:
-            # A stored state that fails the check can still be read.
-            if self.state_shape is ANY and state == json.loads(unchanged):
-                return unchanged
-            raise
-        if self.state_shape is ANY or text == unchanged:
-            return text
-        # Reading a set may reorder it, which is no change.
-        if len(text) == len(unchanged) and text == self.normalize_state(unchanged):
-            return unchanged
-        return read_back(self.state_shape, state, text, "state")
-
-
-def _accepts(function: Callable[..., Any], arguments: int) -> bool:
-    try:
-        inspect.signature(function).bind(*[None] * arguments)
-    except TypeError:
-        return False
-    return True
-
-
 def _method(function: Callable[..., Any], where: str, typed: bool) -> Method:
-    takes_argument, takes_outcome = _accepts(function, 3), hasattr(function, "_troupe_on_reply")
+    takes_argument, takes_outcome = accepts(function, 3), hasattr(function, "_troupe_on_reply")
     if takes_outcome and not takes_argument:
         raise TypeError(f"{where} must take (self, ctx, outcome)")
-    if not takes_argument and not _accepts(function, 2):
+    if not takes_argument and not accepts(function, 2):
         raise TypeError(f"{where} must take (self, ctx) or (self, ctx, argument)")
     if takes_argument:
         warn_if_not_applied(function, where, typed)
@@ -169,20 +118,20 @@ def _method(function: Callable[..., Any], where: str, typed: bool) -> Method:
     except TypeError as error:
         raise TypeError(f"the argument of {where}: {error}") from None
     reads, is_async = hasattr(function, "_troupe_read_only"), inspect.iscoroutinefunction(function)
-    return Method(reads, takes_argument, not _accepts(function, 2), is_async, takes_outcome, decode)
+    return Method(reads, takes_argument, not accepts(function, 2), is_async, takes_outcome, decode)
 
 
 def _hook(cls: type, kind: str) -> str:
     hooks = [
         (key, each) for key, each in inspect.getmembers(cls, inspect.isfunction) if hasattr(each, f"_troupe_{kind}")
     ]
-    if len(hooks) > 1 or not all(_accepts(each, 2) for _, each in hooks):
+    if len(hooks) > 1 or not all(accepts(each, 2) for _, each in hooks):
         raise TypeError(f"{cls.__name__} can have one method that is marked {kind}, which takes (self, ctx)")
     return hooks[0][0] if hooks else ""
 
 
 class Worker:
-    """A set of actor types, which `client.host` runs."""
+    """A set of actor types, workflows and groups of steps, which `client.host` runs."""
 
     def __init__(self) -> None:
         self._types: dict[str, ActorType] = {}
@@ -210,8 +159,7 @@ class Worker:
         """
 
         def declare(cls: C) -> C:
-            if name in self._types:
-                raise ValueError(f"the actor type {name!r} is declared twice")
+            self._check_new(name)
             declaration = host_pb2.HostRequest.Type(
                 name=name,
                 durable=state is not None,
@@ -242,3 +190,44 @@ class Worker:
             return cls
 
         return declare
+
+    def steps(
+        self, name: str, *, retry: RetryPolicy | None = None, turn_timeout: Duration | None = None, typed: bool = True
+    ) -> Steps:
+        """Declares a group of steps for workflows, and returns the decorator that adds a function to it.
+
+        The group is one actor type, so `retry` and `turn_timeout` are as for `actor`. With `typed`, arguments and
+        results are checked and converted by their annotations.
+        """
+        self._check_new(name)
+        declaration = host_pb2.HostRequest.Type(
+            name=name,
+            durable=True,
+            schema_version=1,
+            turn_timeout_ms=to_millis(turn_timeout, "turn_timeout", _HOUR),
+            retry=retry._wire() if retry else None,
+        )
+        steps = Steps(declaration, typed)
+        self._types[name] = steps._type
+        return steps
+
+    def workflow(
+        self, name: str, *, keep: Duration = datetime.timedelta(days=30), typed: bool = True
+    ) -> Callable[[F], F]:
+        """Declares an `async` function as a workflow. It takes a Flow, and at most one argument: the run's input.
+
+        The function runs again from the top at each event, so it must be deterministic, and leave effects to steps.
+        A finished run is deleted after `keep`. With `typed`, the input is checked and converted by its annotation.
+        """
+        keep_ms = to_millis(keep, "keep")
+
+        def declare(function: F) -> F:
+            self._check_new(name)
+            self._types[name] = Workflow(name, function, keep_ms, typed).actor_type()
+            return function
+
+        return declare
+
+    def _check_new(self, name: str) -> None:
+        if name in self._types:
+            raise ValueError(f"the actor type {name!r} is declared twice")

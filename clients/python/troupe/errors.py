@@ -145,6 +145,12 @@ class DoNotRetryError(TroupeError):
     code = Code.FAILED_PRECONDITION
 
 
+class WorkflowCancelledError(TroupeError):
+    """A workflow's function gets this once after `cancel`. It is also the error of a run that has let it escape."""
+
+    code = Code.CANCELLED
+
+
 _CLASSES: dict[int, type[TroupeError]] = {
     Code.UNAVAILABLE: UnavailableError,
     Code.DEADLINE_EXCEEDED: DeadlineExceededError,

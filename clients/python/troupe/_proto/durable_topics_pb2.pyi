@@ -49,6 +49,24 @@ class CommitCursorResponse(_message.Message):
     cursor: int
     def __init__(self, cursor: _Optional[int] = ...) -> None: ...
 
+class CreateFeedRequest(_message.Message):
+    __slots__ = ["actor_type", "consumer", "method", "topic"]
+    ACTOR_TYPE_FIELD_NUMBER: _ClassVar[int]
+    CONSUMER_FIELD_NUMBER: _ClassVar[int]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    actor_type: str
+    consumer: str
+    method: str
+    topic: str
+    def __init__(self, topic: _Optional[str] = ..., consumer: _Optional[str] = ..., actor_type: _Optional[str] = ..., method: _Optional[str] = ...) -> None: ...
+
+class CreateFeedResponse(_message.Message):
+    __slots__ = ["created"]
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    created: bool
+    def __init__(self, created: bool = ...) -> None: ...
+
 class CreateTopicRequest(_message.Message):
     __slots__ = ["max_age_ms", "max_bytes", "max_messages", "request_id", "topic"]
     MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -163,16 +181,31 @@ class StoredMessage(_message.Message):
     def __init__(self, sequence: _Optional[int] = ..., time_ms: _Optional[int] = ..., subject: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class TopicInfo(_message.Message):
-    __slots__ = ["bytes", "consumers", "first", "incarnation", "index", "last", "max_age_ms", "max_bytes", "max_messages", "topic"]
+    __slots__ = ["bytes", "consumers", "first", "incarnation", "index", "last", "last_feed_epoch", "max_age_ms", "max_bytes", "max_messages", "topic"]
     class Consumer(_message.Message):
-        __slots__ = ["name", "next", "rewinds"]
+        __slots__ = ["feed", "name", "next", "rewinds"]
+        FEED_FIELD_NUMBER: _ClassVar[int]
         NAME_FIELD_NUMBER: _ClassVar[int]
         NEXT_FIELD_NUMBER: _ClassVar[int]
         REWINDS_FIELD_NUMBER: _ClassVar[int]
+        feed: TopicInfo.Feed
         name: str
         next: int
         rewinds: int
-        def __init__(self, name: _Optional[str] = ..., next: _Optional[int] = ..., rewinds: _Optional[int] = ...) -> None: ...
+        def __init__(self, name: _Optional[str] = ..., next: _Optional[int] = ..., rewinds: _Optional[int] = ..., feed: _Optional[_Union[TopicInfo.Feed, _Mapping]] = ...) -> None: ...
+    class Feed(_message.Message):
+        __slots__ = ["actor_type", "busy", "epoch", "method", "paused"]
+        ACTOR_TYPE_FIELD_NUMBER: _ClassVar[int]
+        BUSY_FIELD_NUMBER: _ClassVar[int]
+        EPOCH_FIELD_NUMBER: _ClassVar[int]
+        METHOD_FIELD_NUMBER: _ClassVar[int]
+        PAUSED_FIELD_NUMBER: _ClassVar[int]
+        actor_type: str
+        busy: bool
+        epoch: int
+        method: str
+        paused: str
+        def __init__(self, actor_type: _Optional[str] = ..., method: _Optional[str] = ..., paused: _Optional[str] = ..., epoch: _Optional[int] = ..., busy: bool = ...) -> None: ...
     class Index(_message.Message):
         __slots__ = ["begin", "begin_row", "bytes", "due_ms", "end", "end_row", "newest", "newest_ms", "oldest", "popped_ms", "spent_row"]
         BEGIN_FIELD_NUMBER: _ClassVar[int]
@@ -203,6 +236,7 @@ class TopicInfo(_message.Message):
     FIRST_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
+    LAST_FEED_EPOCH_FIELD_NUMBER: _ClassVar[int]
     LAST_FIELD_NUMBER: _ClassVar[int]
     MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -214,11 +248,12 @@ class TopicInfo(_message.Message):
     incarnation: int
     index: TopicInfo.Index
     last: int
+    last_feed_epoch: int
     max_age_ms: int
     max_bytes: int
     max_messages: int
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ..., incarnation: _Optional[int] = ..., index: _Optional[_Union[TopicInfo.Index, _Mapping]] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ..., incarnation: _Optional[int] = ..., last_feed_epoch: _Optional[int] = ..., index: _Optional[_Union[TopicInfo.Index, _Mapping]] = ...) -> None: ...
 
 class UpdateTopicRequest(_message.Message):
     __slots__ = ["max_age_ms", "max_bytes", "max_messages", "request_id", "topic"]

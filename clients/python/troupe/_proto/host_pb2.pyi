@@ -78,8 +78,9 @@ class HostResponse(_message.Message):
 class Invocation(_message.Message):
     __slots__ = ["actor", "id", "instance", "schema_version", "state_json", "time_ms", "turns", "version"]
     class Turn(_message.Message):
-        __slots__ = ["attempt", "callers", "json", "message_id", "method", "missed_ticks", "read_only", "reminder", "sender", "traceparent", "tracestate"]
+        __slots__ = ["attempt", "booking", "callers", "json", "message_id", "method", "missed_ticks", "read_only", "reminder", "sender", "traceparent", "tracestate"]
         ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+        BOOKING_FIELD_NUMBER: _ClassVar[int]
         CALLERS_FIELD_NUMBER: _ClassVar[int]
         JSON_FIELD_NUMBER: _ClassVar[int]
         MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
@@ -91,6 +92,7 @@ class Invocation(_message.Message):
         TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
         TRACESTATE_FIELD_NUMBER: _ClassVar[int]
         attempt: int
+        booking: bytes
         callers: _containers.RepeatedScalarFieldContainer[str]
         json: str
         message_id: str
@@ -101,7 +103,7 @@ class Invocation(_message.Message):
         sender: str
         traceparent: str
         tracestate: str
-        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ..., read_only: bool = ..., attempt: _Optional[int] = ...) -> None: ...
+        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ..., read_only: bool = ..., attempt: _Optional[int] = ..., booking: _Optional[bytes] = ...) -> None: ...
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
@@ -155,7 +157,8 @@ class InvocationResult(_message.Message):
         timeout_ms: int
         def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., reply_method: _Optional[str] = ..., context_json: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
     class Turn(_message.Message):
-        __slots__ = ["code", "deletes_actor", "deletes_state", "error", "invalid_result", "no_retry", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells", "undecodable"]
+        __slots__ = ["booking", "code", "deletes_actor", "deletes_state", "error", "invalid_result", "no_retry", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells", "undecodable"]
+        BOOKING_FIELD_NUMBER: _ClassVar[int]
         CODE_FIELD_NUMBER: _ClassVar[int]
         DELETES_ACTOR_FIELD_NUMBER: _ClassVar[int]
         DELETES_STATE_FIELD_NUMBER: _ClassVar[int]
@@ -170,6 +173,7 @@ class InvocationResult(_message.Message):
         STATE_JSON_FIELD_NUMBER: _ClassVar[int]
         TELLS_FIELD_NUMBER: _ClassVar[int]
         UNDECODABLE_FIELD_NUMBER: _ClassVar[int]
+        booking: bytes
         code: int
         deletes_actor: bool
         deletes_state: bool
@@ -184,7 +188,7 @@ class InvocationResult(_message.Message):
         state_json: str
         tells: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
         undecodable: bool
-        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ..., no_retry: bool = ..., undecodable: bool = ..., deletes_actor: bool = ..., invalid_result: bool = ...) -> None: ...
+        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ..., no_retry: bool = ..., undecodable: bool = ..., deletes_actor: bool = ..., invalid_result: bool = ..., booking: _Optional[bytes] = ...) -> None: ...
     ID_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     STATE_ERROR_FIELD_NUMBER: _ClassVar[int]

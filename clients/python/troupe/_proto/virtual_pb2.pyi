@@ -124,12 +124,14 @@ class ForgetTypeResponse(_message.Message):
     def __init__(self, forgotten: bool = ...) -> None: ...
 
 class GetActorStatusRequest(_message.Message):
-    __slots__ = ["actor", "wait_ms"]
+    __slots__ = ["actor", "after_version", "wait_ms"]
     ACTOR_FIELD_NUMBER: _ClassVar[int]
+    AFTER_VERSION_FIELD_NUMBER: _ClassVar[int]
     WAIT_MS_FIELD_NUMBER: _ClassVar[int]
     actor: str
+    after_version: int
     wait_ms: int
-    def __init__(self, actor: _Optional[str] = ..., wait_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, actor: _Optional[str] = ..., wait_ms: _Optional[int] = ..., after_version: _Optional[int] = ...) -> None: ...
 
 class JournalInfo(_message.Message):
     __slots__ = ["first", "last", "snapshot"]
@@ -332,6 +334,26 @@ class StoredPayload(_message.Message):
     size_bytes: int
     type: str
     def __init__(self, type: _Optional[str] = ..., schema_version: _Optional[int] = ..., size_bytes: _Optional[int] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ...) -> None: ...
+
+class ThrottleRequest(_message.Message):
+    __slots__ = ["booking", "limiter", "per_second"]
+    BOOKING_FIELD_NUMBER: _ClassVar[int]
+    LIMITER_FIELD_NUMBER: _ClassVar[int]
+    PER_SECOND_FIELD_NUMBER: _ClassVar[int]
+    booking: bytes
+    limiter: str
+    per_second: float
+    def __init__(self, limiter: _Optional[str] = ..., per_second: _Optional[float] = ..., booking: _Optional[bytes] = ...) -> None: ...
+
+class ThrottleResponse(_message.Message):
+    __slots__ = ["booking", "granted", "wait_ms"]
+    BOOKING_FIELD_NUMBER: _ClassVar[int]
+    GRANTED_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    booking: bytes
+    granted: bool
+    wait_ms: int
+    def __init__(self, granted: bool = ..., wait_ms: _Optional[int] = ..., booking: _Optional[bytes] = ...) -> None: ...
 
 class VirtualTypeInfo(_message.Message):
     __slots__ = ["active", "backlog", "blocked", "dead_letters", "durable", "hosts", "incomplete", "messages", "name", "retrying", "suspended", "unschedulable_reminders", "workers"]

@@ -7,5 +7,6 @@ from ._kit import DeadLetter, Kit, Reminder, Sent, UnhandledMessageError
 from ._local import LocalKit
 from ._node import Node
 from ._remote import NodeKit
+from ._workflows import KitRun
 
-__all__ = ["DeadLetter", "Kit", "LocalKit", "Node", "NodeKit", "Reminder", "Sent", "UnhandledMessageError"]
+__all__ = ["DeadLetter", "Kit", "KitRun", "LocalKit", "Node", "NodeKit", "Reminder", "Sent", "UnhandledMessageError"]

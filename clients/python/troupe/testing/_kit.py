@@ -6,14 +6,18 @@ import datetime
 from collections.abc import Callable, Coroutine
 from typing import Any, Literal, Protocol, Self, TypeVar
 
+from .._actor_types import ActorType
 from .._actors import new_call, reply_decoder
 from .._encoding import Duration, to_time
 from .._loop import run
+from .._management import S
 from .._messages import from_message
-from .._proto import actor_pb2, host_pb2
-from .._worker import ActorType, Worker
+from .._proto import actor_pb2, host_pb2, virtual_pb2
+from .._worker import Worker
+from .._workflow_runs import run_name
 from ..errors import ClosedError, InvalidArgumentError, TroupeError
 from ._durations import to_seconds
+from ._workflows import KitRun
 
 R = TypeVar("R")
 
@@ -103,6 +107,9 @@ class Runtime(Protocol):
     async def state(self, actor: str) -> tuple[str, int]:
         """The stored JSON, which may be empty, and its schema version."""
 
+    async def status(self, actor: str) -> virtual_pb2.ActorStatus:
+        """It has at least the state, the number of queued messages, and why the first of them waits."""
+
     async def sent(self) -> list[Sent]: ...
 
     async def reminders(self, actor: str) -> list[Reminder]: ...
@@ -165,6 +172,10 @@ class Kit:
     def tell(self, actor: str, method: str, argument: Any = ..., *, idempotency_key: str = "") -> None:
         """As a client's tell."""
         self._settled(self._runtime.tell(new_call(actor, method, argument, idempotency_key)))
+
+    def workflow(self, name: str, id: str, *, result_type: type[S] | None = None) -> KitRun[S]:
+        """As a client's handle for the run `id` of a workflow."""
+        return KitRun(self, run_name(name, id), result_type or Any)
 
     @property
     def now(self) -> datetime.datetime:

@@ -12,7 +12,7 @@ from .._asks import Asker
 from .._doubt import with_unknown_outcome
 from .._encoding import Duration, to_millis, to_time
 from .._host import Host
-from .._proto import actor_pb2
+from .._proto import actor_pb2, virtual_pb2
 from .._proto import host_pb2 as pb
 from .._streams import log
 from .._worker import MAX_INBOX_CAPACITY, Worker
@@ -152,6 +152,15 @@ class _LocalRuntime:
 
     async def state(self, actor: str) -> tuple[str, int]:
         return self._actor(actor).state, self._actor(actor).schema_version
+
+    async def status(self, actor: str) -> virtual_pb2.ActorStatus:
+        stored = self._actor(actor)
+        return virtual_pb2.ActorStatus(
+            actor=actor,
+            state=virtual_pb2.StoredPayload(json=stored.state),
+            queued=len(stored.inbox),
+            last_error=stored.inbox[0].last_error if stored.inbox else "",
+        )
 
     async def sent(self) -> list[Sent]:
         return list(self._sent)

@@ -143,6 +143,9 @@ class _NodeRuntime:
         state = (await self._describe(actor)).state
         return state.json or state.protobuf.decode(), state.schema_version
 
+    async def status(self, actor: str) -> pb.ActorStatus:
+        return await _management.poll(self._connection, actor, 0, None)
+
     async def sent(self) -> list[Sent]:
         return [message for turn in self._traffic.sent.values() for message in turn]
 

@@ -50,11 +50,12 @@ class Message:
     retry_at: float = 0
     waits_for_worker: bool = False
     unhandled: Unhandled | None = None
+    last_error: str = ""
 
     def on_failure(self, result: Result, policy: pb.RetryPolicy, now: int) -> bool:
         """Schedules the next attempt, and returns whether there is one."""
         assert result.error
-        reason = result.error.reason
+        reason, self.last_error = result.error.reason, str(result.error)
         pause: float | None
         if reason in ("HOST_UNAVAILABLE", "SUSPENDED"):
             pause, self.waits_for_worker = math.inf, True

@@ -84,15 +84,13 @@ func (s ActorStatus) Decode(target any) error {
 }
 
 // Status reflects every call that was acknowledged before it began. It needs cluster version 12.
-func (a ActorRef) Status(ctx context.Context) (ActorStatus, error) { return a.status(ctx, 0) }
+func (a ActorRef) Status(ctx context.Context) (ActorStatus, error) { return a.status(ctx, 0, nil) }
 
 // WaitIdle returns the status once the actor has no work left, which also holds if it has failed or was deleted. It
 // outlasts outages, and waits until ctx ends.
 func (a ActorRef) WaitIdle(ctx context.Context) (ActorStatus, error) {
 	for pauses := (retryBackoff{}); ; {
-		poll, cancel := context.WithTimeout(ctx, statusPoll+max(a.client.timeout, time.Until(a.client.deadline(ctx))))
-		status, err := a.status(poll, statusPoll)
-		cancel()
+		status, err := a.poll(ctx, statusPoll, nil)
 		switch {
 		case status.Idle:
 			return status, nil
@@ -107,9 +105,39 @@ func (a ActorRef) WaitIdle(ctx context.Context) (ActorStatus, error) {
 	}
 }
 
-func (a ActorRef) status(ctx context.Context, wait time.Duration) (ActorStatus, error) {
+// WaitUntil returns the first status that meets a condition. It checks at once, and then after the actor's commits,
+// though not after each of several that follow closely. It outlasts outages, and waits until ctx ends. Before cluster
+// version 15, it polls.
+func (a ActorRef) WaitUntil(ctx context.Context, condition func(ActorStatus) bool) (ActorStatus, error) {
+	var seen *uint64
+	var wait time.Duration
+	for pauses := (retryBackoff{}); ; {
+		status, err := a.poll(ctx, wait, seen)
+		switch {
+		case err == nil && condition(status):
+			return status, nil
+		case ctx.Err() != nil:
+			return ActorStatus{}, interrupted(ctx)
+		case err != nil && !isOutageOrOverload(err):
+			return ActorStatus{}, err
+		case err == nil && (seen == nil || *seen != status.Version):
+			seen, wait, pauses = &status.Version, statusPoll, retryBackoff{}
+		default: // An outage, or an older node that has answered early.
+			sleep(ctx, pauses.next(0))
+		}
+	}
+}
+
+// poll gives the call the time for its wait, besides the usual timeout.
+func (a ActorRef) poll(ctx context.Context, wait time.Duration, afterVersion *uint64) (ActorStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait+max(a.client.timeout, time.Until(a.client.deadline(ctx))))
+	defer cancel()
+	return a.status(ctx, wait, afterVersion)
+}
+
+func (a ActorRef) status(ctx context.Context, wait time.Duration, afterVersion *uint64) (ActorStatus, error) {
 	wire, err := unary(ctx, a.client, readOnly, newVirtualStub, virtualStub.GetActorStatus,
-		&actorv1.GetActorStatusRequest{Actor: a.name, WaitMs: millis32(wait)})
+		&actorv1.GetActorStatusRequest{Actor: a.name, WaitMs: millis32(wait), AfterVersion: afterVersion})
 	if err != nil {
 		return ActorStatus{}, explainMissingRPC(err, "an actor's status")
 	}

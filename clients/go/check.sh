@@ -24,7 +24,7 @@ go vet ./...
 go vet ../../tests/compat/mocks/*.go
 go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 ./...
 command -v "${TROUPE_NODE:-troupe-node}" >/dev/null || echo 'without TROUPE_NODE, no test uses a real node' >&2
-go test .
+go test . ./workflow
 # Go does not notice a new node or new cron cases.
 go test -count=1 ./troupetest ./internal/cron
 
@@ -61,4 +61,4 @@ grep -q '=> git.example.com/troupe.git/clients/go v' go.mod
 go build -o "$target/" ./driver ./example
 test -s tally/tally_test.go
 go test ./tally
-echo '{"lacks": ["unary_fallback"]}' >"$target/driver.json"
+echo '{"lacks": ["await_check", "unary_fallback"]}' >"$target/driver.json"

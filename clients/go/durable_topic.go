@@ -59,6 +59,8 @@ type TopicInfo struct {
 	// Bytes is the size of the records' data and subjects, if BytesKnown. Nodes of release 0.3 do not count it.
 	Bytes      uint64
 	BytesKnown bool
+	// Feeds has the consumers that the cluster runs. It is nil if there are none.
+	Feeds map[string]FeedInfo
 }
 
 // Describe returns the topic's range of messages and its consumers.
@@ -78,6 +80,12 @@ func topicInfoOf(wire *messagingv1.TopicInfo) TopicInfo {
 	}
 	for _, consumer := range wire.Consumers {
 		info.Cursors[consumer.Name] = consumer.Next
+		if feed := consumer.Feed; feed != nil {
+			if info.Feeds == nil {
+				info.Feeds = map[string]FeedInfo{}
+			}
+			info.Feeds[consumer.Name] = FeedInfo{ActorType: feed.ActorType, Method: feed.Method, Paused: feed.Paused}
+		}
 	}
 	return info
 }

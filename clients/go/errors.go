@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/failures"
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
@@ -101,6 +102,8 @@ func (e *Error) Error() string {
 // Is matches the package's sentinel errors.
 func (e *Error) Is(target error) bool {
 	switch {
+	case target == failures.ErrInfrastructure:
+		return e.progress != answered || e.transient
 	case e.OutcomeUnknown:
 		return target == ErrUnknownOutcome
 	case e.fromHandler:

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	"troupe.invalid/troupe.git/clients/go/internal/failures"
 )
 
 // RetryLaterError is the error of RetryLater.
@@ -72,6 +74,8 @@ type handlerFailure struct {
 	noRetry       bool
 	undecodable   bool
 	invalidResult bool
+	booking       []byte
+	unusableState bool
 }
 
 func failureOf(err error) *handlerFailure {
@@ -93,6 +97,12 @@ func failureOf(err error) *handlerFailure {
 		failure.code = int32(codes.InvalidArgument)
 	} else if later := (*RetryLaterError)(nil); !failure.noRetry && errors.As(err, &later) {
 		failure.code, failure.retryAfterMs = int32(codes.Unavailable), max(1, millis32(min(later.Delay, time.Hour)))
+		if throttled := (*throttledError)(nil); errors.As(err, &throttled) {
+			failure.message, failure.booking = throttled.Error(), throttled.booking
+		}
+	} else if _, failure.unusableState = err.(*failures.UnusableState); failure.unusableState {
+		// Only the first turn of an invocation can report the state, so a later turn asks to come again.
+		failure.code, failure.retryAfterMs = int32(codes.Unavailable), 1
 	} else if e := (*Error)(nil); errors.As(err, &e) && e.Code != codes.OK {
 		failure.code = int32(e.Code)
 		if err == error(e) {

@@ -91,6 +91,12 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 	var result *turnResult
 	defer func() {
 		scope.ended.Store(true)
+		if r.stateError != "" {
+			r.mutex.Lock()
+			defer r.mutex.Unlock()
+			r.over = true
+			return
+		}
 		if r.tap != nil {
 			r.tap(r.invocation.Actor, result)
 		}
@@ -108,11 +114,14 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 		if f != nil {
 			result = &turnResult{
 				Code: f.code, Error: f.message, RetryAfterMs: f.retryAfterMs, NoRetry: f.noRetry, Undecodable: f.undecodable,
-				InvalidResult: f.invalidResult,
+				InvalidResult: f.invalidResult, Booking: f.booking,
+			}
+			if f.unusableState && index == 0 {
+				r.stateError = f.message
 			}
 		}
 	})
-	return !result.Passivate && !result.DeletesActor && (result.Code == 0 || message.MessageId == "")
+	return r.stateError == "" && !result.Passivate && !result.DeletesActor && (result.Code == 0 || message.MessageId == "")
 }
 
 func (r *invocationRun) messageID() string {

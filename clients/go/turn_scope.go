@@ -20,6 +20,8 @@ type turnScope struct {
 	run     *invocationRun
 	message *actorv1.Invocation_Turn
 	ended   atomic.Bool
+	// The handler has called Throttle.
+	throttled atomic.Bool
 }
 
 // scopeOf gives nil outside a handler.

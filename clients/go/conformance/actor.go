@@ -74,11 +74,7 @@ func counterType[S any, Counting interface {
 	t := &troupe.ActorType[S]{
 		Name: c.Type, Durable: c.Durable, SchemaVersion: c.SchemaVersion, TurnTimeout: millis(c.TurnTimeoutMs),
 		InboxCapacity: c.InboxCapacity,
-		Retry: troupe.RetryPolicy{
-			MaxAttempts: c.Retry.MaxAttempts, MaxDuration: millis(c.Retry.MaxDurationMs), Multiplier: c.Retry.Multiplier,
-			InitialBackoff: millis(c.Retry.InitialBackoffMs), MaxBackoff: millis(c.Retry.MaxBackoffMs),
-			NoJitter: c.Retry.NoJitter,
-		},
+		Retry:         c.retryPolicy(),
 	}
 	troupe.Handle(t, "add", func(_ context.Context, t *troupe.Turn[S], n int64) (int64, error) {
 		if c.Stall {
@@ -174,7 +170,10 @@ func counterType[S any, Counting interface {
 			event["tag"] = s.Tag
 			d.emit(c, event)
 		}
-		emit(object{"step": "started", "id": t.MessageID, "attempt": t.Attempt})
+		if err := throttle(ctx, t, s.Throttle); err != nil {
+			return 0, err
+		}
+		emit(startedEvent(t, s.Tag))
 		if err := s.run(ctx, client, emit); err != nil {
 			return 0, err
 		}
@@ -241,6 +240,7 @@ type script struct {
 	Tag, Crash, Outage string
 	Ms, N              int64
 	Hold               string
+	Throttle           []rateLimit
 	Stubborn           bool
 	NoRetry            bool   `json:"no_retry"`
 	LaterMs            *int64 `json:"later_ms"`

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 
@@ -77,6 +79,8 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return nil, client.Tell(ctx, c.Actor, c.Method, optional(c.Arg))
 	case "status", "wait_idle", "actor_delete", "actor_list", "dead_letters", "replay":
 		return manageActors(ctx, client, c)
+	case "flow_start", "flow_signal", "flow_cancel", "flow_result", "flow_status":
+		return callWorkflow(ctx, client, c)
 	case "publish":
 		return nil, publish(ctx, client, c)
 	case "publish_acked":
@@ -85,11 +89,11 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return object{"acknowledged": result.Acknowledged, "attempts": result.Attempts}, err
 	case "submit":
 		return submit(ctx, client, c)
-	case "topic_create", "topic_update", "topic_delete", "append", "fetch", "commit", "take":
+	case "topic_create", "topic_update", "topic_delete", "append", "fetch", "commit", "take", "feed", "feeds":
 		return callTopic(ctx, client.DurableTopic(c.Topic), c)
 	case "state_create", "state_quota", "state_delete", "state_get", "state_keys", "state_update":
 		return callState(ctx, client.StatePool(c.Pool), c)
-	case "watch", "subscribe", "state_watch", "consume", "observe", "host", "work":
+	case "watch", "subscribe", "state_watch", "consume", "observe", "host", "flow_host", "work":
 		return nil, d.openStream(client, c)
 	}
 	return nil, troupe.Errorf(codes.Unimplemented, "unknown operation %q", c.Op)
@@ -232,7 +236,7 @@ func bytesOf(data []byte) []byte { return append([]byte{}, data...) }
 func txn(ctx context.Context, client *troupe.Client, c command) (object, error) {
 	request := troupe.Txn{Then: txnOps(c.Success), Else: txnOps(c.Failure)}
 	for _, compare := range c.Compare {
-		request.If = append(request.If, troupe.CompareVersion(compare.key(), troupe.Equal, compare.Version))
+		request.If = append(request.If, troupe.CompareVersion(compare.key(), troupe.Equal, compare.keyVersion()))
 	}
 	result, err := client.Txn(ctx, request)
 	results := []object{}
@@ -304,6 +308,17 @@ func callTopic(ctx context.Context, topic troupe.DurableTopic, c command) (objec
 	case "topic_delete":
 		deleted, err := topic.Delete(ctx)
 		return object{"deleted": deleted}, err
+	case "feed":
+		created, err := topic.Feed(ctx, c.Consumer, c.To, c.Method)
+		return object{"created": created}, err
+	case "feeds":
+		info, err := topic.Describe(ctx)
+		feeds := []object{}
+		for _, consumer := range slices.Sorted(maps.Keys(info.Feeds)) {
+			feed := info.Feeds[consumer]
+			feeds = append(feeds, object{"consumer": consumer, "to": feed.ActorType, "method": feed.Method, "paused": feed.Paused})
+		}
+		return object{"feeds": feeds}, err
 	case "take":
 		return takeRecords(ctx, topic, c)
 	case "append":

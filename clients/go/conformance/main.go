@@ -3,6 +3,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,12 +36,13 @@ type command struct {
 
 	Key, Value, Prefix, Data, Initial, Arg json.RawMessage
 
-	TTLMs            int64   `json:"ttl_ms"`
-	Lease            uint64  `json:",string"`
-	IfVersion        *uint64 `json:"if_version,string"`
-	IfAbsent         bool    `json:"if_absent"`
-	By               int64   `json:",string"`
-	Version          uint64  `json:",string"`
+	TTLMs     int64   `json:"ttl_ms"`
+	Lease     uint64  `json:",string"`
+	IfVersion *uint64 `json:"if_version,string"`
+	IfAbsent  bool    `json:"if_absent"`
+	By        int64   `json:",string"`
+	// That of a key as a string, or that of a workflow's code as a number.
+	Version          json.Number
 	Compare          []command
 	Success, Failure []command
 	Writes           []command
@@ -69,6 +71,10 @@ type command struct {
 		MaxBackoffMs     int64   `json:"max_backoff_ms"`
 		NoJitter         bool    `json:"no_jitter"`
 	}
+
+	Run    string
+	Input  json.RawMessage
+	KeepMs int64 `json:"keep_ms"`
 
 	Topic, To, Pattern, Group, Client, Consumer, Filter string
 
@@ -106,6 +112,17 @@ func (c command) key() string        { return string(decode[[]byte](c.Key)) }
 func (c command) value() []byte      { return decode[[]byte](c.Value) }
 func (c command) prefix() string     { return string(decode[[]byte](c.Prefix)) }
 func (c command) ttl() time.Duration { return millis(c.TTLMs) }
+
+func (c command) keyVersion() uint64 { return decode[uint64](json.RawMessage(cmp.Or(c.Version, "0"))) }
+func (c command) codeVersion() int   { return decode[int](json.RawMessage(cmp.Or(c.Version, "0"))) }
+
+func (c command) retryPolicy() troupe.RetryPolicy {
+	return troupe.RetryPolicy{
+		MaxAttempts: c.Retry.MaxAttempts, MaxDuration: millis(c.Retry.MaxDurationMs), Multiplier: c.Retry.Multiplier,
+		InitialBackoff: millis(c.Retry.InitialBackoffMs), MaxBackoff: millis(c.Retry.MaxBackoffMs),
+		NoJitter: c.Retry.NoJitter,
+	}
+}
 
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
 

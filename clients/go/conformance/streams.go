@@ -55,6 +55,9 @@ func (d *driver) openStream(client *troupe.Client, c command) error {
 			}
 		})
 		return nil
+	case "flow_host":
+		worker, err := d.hostWorkflow(ctx, client, c)
+		return d.supervise(c, worker, err)
 	case "host":
 		var hosted troupe.Hostable = counterType[counter](d, client, c)
 		if c.Extended {

@@ -84,6 +84,10 @@ type attempts struct {
 	retryAt      time.Time
 	// The error of the last attempt, if that has lacked a method or an actor type.
 	lacks string
+	// Why it has failed or cannot run.
+	lastError string
+	// Its place among the messages that wait for a rate limit.
+	booking []byte
 }
 
 type message struct {
@@ -201,6 +205,14 @@ func (a *actor) attemptOf(m *message) uint32 {
 		return uint32(a.front.failures) + 1
 	}
 	return 1
+}
+
+// bookingOf gives nil for a message that cannot wait for a rate limit.
+func (a *actor) bookingOf(m *message) []byte {
+	if a.isFront(m) {
+		return append([]byte{}, a.front.booking...)
+	}
+	return nil
 }
 
 // erase keeps the messages that wait, except for the ticks of reminders and the outcomes of requests.

@@ -17,11 +17,7 @@ type inspectService struct {
 
 // A client would take codes.Unimplemented for an old node.
 var errNeedsNode = status.Error(codes.FailedPrecondition,
-	"troupetest.InProcess has no status, deletion or calls for a whole type; use troupetest.StartNode")
-
-func (inspectService) GetActorStatus(context.Context, *actorv1.GetActorStatusRequest) (*actorv1.ActorStatus, error) {
-	return nil, errNeedsNode
-}
+	"troupetest.InProcess has no deletion or calls for a whole type; use troupetest.StartNode")
 
 func (inspectService) DeleteActor(context.Context, *actorv1.DeleteActorRequest) (*actorv1.DeleteActorResponse, error) {
 	return nil, errNeedsNode

@@ -36,6 +36,8 @@ type Node struct {
 	// The asks of handlers that have no answer yet.
 	nested map[*message]struct{}
 	sent   []Sent
+	// The next free time of each rate limiter.
+	limiters map[string]time.Time
 	// Numbers messages, invocations and instances.
 	lastID uint64
 	// Keeps message IDs from recurring, because a service that deduplicates by them may outlive the kit.
@@ -44,6 +46,8 @@ type Node struct {
 	running int
 	// It is closed when no turn runs any more, and nil from then on.
 	idle chan struct{}
+	// The next update closes it. It is nil unless a call waits for that.
+	changed chan struct{}
 }
 
 // Sent is a message of a successful turn.
@@ -58,6 +62,7 @@ func New(now time.Time, logger *slog.Logger) *Node {
 	return &Node{
 		now: now, logger: logger, token: rand.Uint64(),
 		types: map[string]*actorv1.HostRequest_Type{}, actors: map[string]*actor{}, nested: map[*message]struct{}{},
+		limiters: map[string]time.Time{},
 	}
 }
 
@@ -81,6 +86,10 @@ func (n *Node) update(change func()) {
 		a := n.ready[0]
 		n.ready = n.ready[1:]
 		n.schedule(a)
+	}
+	if n.changed != nil {
+		close(n.changed)
+		n.changed = nil
 	}
 	if n.running > 0 && n.idle == nil {
 		n.idle = make(chan struct{})

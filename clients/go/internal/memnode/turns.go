@@ -88,7 +88,7 @@ func (n *Node) invoke(w *worker, a *actor, m *message) {
 		Turns: []*actorv1.Invocation_Turn{{
 			Method: m.method, Json: m.json, Sender: m.sender, MessageId: m.id, Reminder: m.reminder,
 			MissedTicks: m.missedTicks, Traceparent: m.traceparent, Callers: m.call.GetCallers(),
-			ReadOnly: m.call.GetReadOnly(), Attempt: a.attemptOf(m),
+			ReadOnly: m.call.GetReadOnly(), Attempt: a.attemptOf(m), Booking: a.bookingOf(m),
 		}},
 	}}})
 }
@@ -163,13 +163,15 @@ func (n *Node) fail(t *turn, f *failure, reported *actorv1.InvocationResult_Turn
 	a, retryAfter := t.actor, millis(reported.GetRetryAfterMs())
 	t.message.refusedBy = nil
 	if a.isFront(t.message) {
-		a.front.lacks = ""
+		a.front.lacks, a.front.lastError, a.front.booking = "", f.text, reported.GetBooking()
 	}
 	switch front := &a.front; {
 	case !a.isFront(t.message) && reported.GetUndecodable(): // No handler has run, so the key stays unused.
 		n.answer(a, t.message, result{failure: f})
 	case !a.isFront(t.message):
 		n.finishCall(t, result{failure: f})
+	case retryAfter > 0 && len(front.booking) > 0:
+		front.failingSince, front.retryAt = time.Time{}, n.now.Add(retryAfter)
 	case retryAfter > 0:
 		front.failingSince, front.retryAt = time.Time{}, n.now.Add(max(retryAfter, minReminderInterval))
 	case f.reason == unknownActor: // The type that the turn sends to may still come.
@@ -221,6 +223,7 @@ func retryPause(policy *actorv1.RetryPolicy, failures int, elapsed time.Duration
 // awaitWorker holds back a queued message that no worker can run.
 func (n *Node) awaitWorker(a *actor, f *failure) {
 	front := &a.front
+	front.lastError = f.text
 	if f.reason == unknownMessage && a.inbox[0].replyMethod != "" {
 		n.countFailure(a, f, nil) // The sender of a request can do better than wait.
 		return

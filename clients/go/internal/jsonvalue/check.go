@@ -1,4 +1,4 @@
-package troupe
+package jsonvalue
 
 // This file finds what encoding/json would change silently, or refuse without saying where it is.
 

@@ -102,13 +102,29 @@ def schedule(order: Json) -> Json:
     return {"every" if order.get("repeat") else "after": order["ms"] / 1000}
 
 
+def turn_of(ctx: troupe.Context) -> Json:
+    return {"id": ctx.message_id, "attempt": ctx.attempt, "actor": ctx.actor, "at_ms": time.time_ns() // 10**6}
+
+
+def retry_policy(c: Command) -> troupe.RetryPolicy:
+    policy = Command(c.get("retry", {}))
+    return troupe.RetryPolicy(
+        max_attempts=policy.get("max_attempts") or None,
+        max_duration=policy.seconds("max_duration_ms"),
+        initial_backoff=policy.seconds("initial_backoff_ms"),
+        multiplier=policy.get("backoff_multiplier") or None,
+        max_backoff=policy.seconds("max_backoff_ms"),
+        jitter=not policy.get("no_jitter"),
+    )
+
+
 def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
     """With `blocking`, the methods `run` and `relay` are plain ones, and otherwise they are async."""
     worker = troupe.Worker()
 
     def started(ctx: troupe.Context, order: Json) -> Callable[..., None]:
         step = functools.partial(c.event, tag=order.get("tag", ""))
-        step(step="started", id=ctx.message_id, attempt=ctx.attempt)
+        step(step="started", **turn_of(ctx))
         return step
 
     def crash(order: Json) -> None:
@@ -223,6 +239,8 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
                 return await relay(ctx, order)
 
         def _run_in_thread(self, ctx: troupe.Context, order: Json) -> int:
+            for limit in order.get("throttle", ()):
+                ctx.throttle(limit["name"], per_second=limit["per_second"])
             step, seconds = started(ctx, order), order.get("ms", 0) / 1000
             while order.get("hold") and client.get(order["hold"]):
                 time.sleep(0.05)
@@ -241,6 +259,8 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
             return self._add(ctx, order.get("n", 0))
 
         async def _run_async(self, ctx: troupe.Context, order: Json) -> int:
+            for limit in order.get("throttle", ()):
+                await ctx.throttle(limit["name"], per_second=limit["per_second"])
             step = started(ctx, order)
             while order.get("hold") and await client.get(order["hold"]):
                 await asyncio.sleep(0.05)
@@ -291,7 +311,6 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
             previous, state["label"] = state.get("label", ""), label
             return previous
 
-    policy = Command(c.get("retry", {}))
     worker.actor(
         c["type"],
         state={"count": 0} if c["durable"] else None,
@@ -299,16 +318,104 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
         typed=c.get("typed", False),
         inbox_capacity=c.get("inbox_capacity"),
         turn_timeout=c.seconds("turn_timeout_ms"),
-        retry=troupe.RetryPolicy(
-            max_attempts=policy.get("max_attempts") or None,
-            max_duration=policy.seconds("max_duration_ms"),
-            initial_backoff=policy.seconds("initial_backoff_ms"),
-            multiplier=policy.get("backoff_multiplier") or None,
-            max_backoff=policy.seconds("max_backoff_ms"),
-            jitter=not policy.get("no_jitter"),
-        ),
+        retry=retry_policy(c),
     )(Extended if c.get("extended") else Counter)
     return worker
+
+
+def workflow_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
+    """With `blocking`, the step is a plain function, and otherwise it is async."""
+    worker = troupe.Worker()
+
+    def conclude(order: Json, has_outage: bool) -> str:
+        if has_outage:
+            raise troupe.UnavailableError("outage")
+        if order.get("fail"):
+            raise troupe.DoNotRetryError("refused")
+        return "x" * order.get("size", 0) or str(order.get("tag", ""))
+
+    def act_in_thread(ctx: troupe.Context, order: Json) -> str:
+        for limit in order.get("throttle", ()):
+            ctx.throttle(limit["name"], per_second=limit["per_second"])
+        c.event(step="started", tag=order.get("tag", ""), **turn_of(ctx))
+        while order.get("hold") and client.get(order["hold"]):
+            time.sleep(0.05)
+        return conclude(order, bool(order.get("outage") and client.get(order["outage"])))
+
+    async def act_async(ctx: troupe.Context, order: Json) -> str:
+        for limit in order.get("throttle", ()):
+            await ctx.throttle(limit["name"], per_second=limit["per_second"])
+        c.event(step="started", tag=order.get("tag", ""), **turn_of(ctx))
+        while order.get("hold") and await client.get(order["hold"]):
+            await asyncio.sleep(0.05)
+        return conclude(order, bool(order.get("outage") and await client.get(order["outage"])))
+
+    steps = worker.steps(c["type"] + "-steps", retry=retry_policy(c))
+    act = steps(act_in_thread if blocking else act_async, name="act")
+
+    def call(flow: troupe.Flow, instruction: Json) -> troupe.Handle[Any]:
+        padding = {"padding": "x" * instruction["pad"]} if instruction.get("pad") else {}
+        return flow.call(act, instruction.get("arg", {}) | padding)
+
+    async def perform(flow: troupe.Flow, instructions: list[Json], outputs: list[Any]) -> None:
+        for each in instructions:
+            if each.get("version", c["version"]) != c["version"]:
+                continue
+            match each["op"]:
+                case "call":
+                    outputs.append(await call(flow, each))
+                case "fan":
+                    handles = [call(flow, each) for _ in range(each["times"])]
+                    outputs.append([await handle for handle in handles])
+                case "spawn":
+                    call(flow, each)
+                case "signal":
+                    outputs.append(await flow.signal(each["name"], timeout=Command(each).seconds("timeout_ms")))
+                case "sleep":
+                    await flow.sleep(each["ms"] / 1000)
+                case "time":
+                    outputs.append(round(flow.time.timestamp() * 1000))
+                case "changed":
+                    outputs.append(flow.changed(each["name"]))
+                    if outputs[-1]:
+                        await perform(flow, each.get("then", []), outputs)
+                case "restart":
+                    flow.restart(each["input"])
+                case "text":
+                    outputs.append("x" * each["size"])
+                case "fail":
+                    raise troupe.FailedPreconditionError("refused")
+                case "throw":
+                    raise RuntimeError("bug")
+                case "await":
+                    await asyncio.sleep(0.01)
+
+    keep: Json = {"keep": c.seconds("keep_ms")} if c.get("keep_ms") else {}
+
+    @worker.workflow(c["type"], **keep)
+    async def follow_script(flow: troupe.Flow, script: Json) -> list[Any]:
+        outputs: list[Any] = []
+        try:
+            await perform(flow, script.get("do", []), outputs)
+        except troupe.TroupeError as error:
+            outputs.append({"code": error.code.name, "message": str(error)})
+            await perform(flow, script.get("undo", []), outputs)
+            if not script.get("recover"):
+                raise
+        finally:
+            await perform(flow, script.get("finally", []), [])
+        return outputs
+
+    return worker
+
+
+def workflow_status(status: troupe.WorkflowStatus) -> Json:
+    def entries(log: list[troupe.LogEntry]) -> list[Json]:
+        return [{"kind": each.kind, "name": each.name} for each in log]
+
+    fields = {name: getattr(status, name) for name in ("status", "input", "result")}
+    failure = {"failure": describe(status.error)} if status.error else {}
+    return fields | failure | {"log": entries(status.log), "waiting": entries(status.waiting)}
 
 
 def txn_operation(c: Command) -> txn.Operation:
@@ -579,6 +686,24 @@ class Driver:
         worker = counter_worker(c, self.client, self.blocking)
         self.follow(c, await self.call(c, self.client.host, worker, concurrency=c.get("concurrency")))
 
+    async def do_flow_host(self, c: Command) -> None:
+        self.follow(c, await self.call(c, self.client.host, workflow_worker(c, self.client, self.blocking)))
+
+    async def do_flow_start(self, c: Command) -> None:
+        await self.call(c, self.client.workflow(c["type"], c["run"]).start, c.get("input"))
+
+    async def do_flow_signal(self, c: Command) -> None:
+        await self.call(c, self.client.workflow(c["type"], c["run"]).signal, c["name"], c.get("value"))
+
+    async def do_flow_cancel(self, c: Command) -> None:
+        await self.call(c, self.client.workflow(c["type"], c["run"]).cancel)
+
+    async def do_flow_result(self, c: Command) -> Json:
+        return {"result": await self.call(c, self.client.workflow(c["type"], c["run"]).result)}
+
+    async def do_flow_status(self, c: Command) -> Json:
+        return workflow_status(await self.call(c, self.client.workflow(c["type"], c["run"]).status))
+
     async def do_publish(self, c: Command) -> None:
         publish = functools.partial(self.call, c, self.client.publish, c["topic"], to=c.get("to", ""))
         messages = [base64.b64decode(data) for data in c["data"]]
@@ -638,6 +763,14 @@ class Driver:
     async def do_commit(self, c: Command) -> None:
         commit = self.client.topic(c["topic"]).commit
         await self.call(c, commit, c["consumer"], int(c["next"]), rewind=c.get("rewind", False))
+
+    async def do_feed(self, c: Command) -> Json:
+        feed = functools.partial(self.client.topic(c["topic"]).feed, to=c["to"], method=c["method"])
+        return {"created": await self.call(c, feed, c["consumer"])}
+
+    async def do_feeds(self, c: Command) -> Json:
+        info = await self.call(c, self.client.topic(c["topic"]).describe)
+        return {"feeds": [{"consumer": name, **dataclasses.asdict(feed)} for name, feed in info.feeds.items()]}
 
     async def do_consume(self, c: Command) -> None:
         async def report() -> None:

@@ -34,7 +34,7 @@ from ._sync import (
     Watch,
     WorkflowRun,
 )
-from ._topics import AsyncTopic, Batch, Record, TopicInfo
+from ._topics import AsyncTopic, Batch, Record, TopicFeed, TopicInfo
 from ._tracing import trace, traceparent
 from ._worker import RetryPolicy, Worker, internal, on_activate, on_passivate, on_reply, read_only
 from ._worker_pools import AsyncPool, Task
@@ -124,6 +124,7 @@ __all__ = [
     "Task",
     "Tls",
     "Topic",
+    "TopicFeed",
     "TopicInfo",
     "TroupeError",
     "UnavailableError",

@@ -54,6 +54,8 @@ SPARE_INTERVAL = 0.25
 SPARE_LIFETIME = 3.0
 # The cluster version that has actor status, inbox capacities, idempotent appends and key listings.
 JOBS_VERSION = 12
+# The cluster version that has rate limits and feeds.
+WORKFLOWS_VERSION = 15
 
 
 @dataclasses.dataclass(frozen=True)

@@ -13,6 +13,7 @@ from ._messages import to_argument
 from ._proto import host_pb2
 from ._shapes import Shape
 from ._streams import log
+from ._throttle import new_request
 from .errors import ClosedError, Code, InvalidArgumentError, TroupeError, error_for
 
 if TYPE_CHECKING:
@@ -185,6 +186,18 @@ class Context(Generic[S]):
         call.callers.extend([*self._turn.callers, self.actor])
         call.read_only = (self._type.declaration.durable or self._turn.read_only) and not idempotency_key
         return self._asks.ask(call, timeout, reply_decoder(reply_type))
+
+    def throttle(self, name: str, *, per_second: float) -> Any:
+        """Keeps all workers' turns with this `name` to a rate. An async method awaits this, and a plain one blocks.
+
+        Call it first, and at most once in a turn. For a wait of more than 0.1 s, it raises a RetryLaterError, which the
+        method must let pass: the message then runs again at its time, without using up an attempt. An ask cannot wait,
+        and fails with OverloadedError.
+        """
+        request = new_request(name, per_second, self._turn)
+        if not isinstance(self._asks, Asks):
+            raise self._asks or ClosedError("ctx.throttle works only in a turn")
+        return self._asks.throttle(request)
 
     def passivate(self) -> None:
         """Drops this object after the turn, if that succeeds. The stored state stays."""

@@ -24,6 +24,7 @@ from ._places import current_occupant
 from ._proto import host_pb2 as pb
 from ._shapes import ANY
 from ._streams import AsyncService, start
+from ._throttle import ThrottledError, ask_node
 from ._tracing import trace
 from ._worker import Worker
 from .errors import (
@@ -206,6 +207,7 @@ class _Invocation:
             code=code,
             error=text,
             retry_after_ms=to_millis(deciding.delay) if isinstance(deciding, RetryLaterError) else 0,
+            booking=deciding.booking if isinstance(deciding, ThrottledError) else b"",
             no_retry=isinstance(deciding, DoNotRetryError),
             undecodable=isinstance(error, _UndecodableError),
             invalid_result=invalid_result,
@@ -250,7 +252,7 @@ class _Invocation:
 
     def _context(self, turn: pb.Invocation.Turn, state: str) -> Context:
         # Release 0.3 would neither detect a cycle nor refuse a change.
-        asks = self._asks if self._session.accepts_requests else _too_old("ctx.ask")
+        asks = self._asks if self._session.accepts_requests else _too_old("ctx.ask and ctx.throttle")
         return Context(self._wire, turn, state, self._type, self._job.cancelled, asks)
 
     async def _activate(self, turn: pb.Invocation.Turn, state: str) -> None:
@@ -385,7 +387,7 @@ class Host:
 
 
 def asker_of(connection: Connection) -> Asker:
-    return Asker(functools.partial(_actors.ask, connection), connection.budget)
+    return Asker(functools.partial(_actors.ask, connection), connection.budget, functools.partial(ask_node, connection))
 
 
 async def serve(connection: Connection, host: Host, timeout: Duration | None) -> AsyncService:

@@ -264,6 +264,7 @@ class Topic(_Facade[AsyncTopic]):
     append_all = _blocking(AsyncTopic.append_all)
     fetch = _blocking(AsyncTopic.fetch)
     commit = _blocking(AsyncTopic.commit)
+    feed = _blocking(AsyncTopic.feed)
     delete_consumer = _blocking(AsyncTopic.delete_consumer)
     consume = _iterating(AsyncTopic.consume, closing=True)
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import AsyncGenerator, Iterable
 
 from ._appender import Appender
-from ._connection import JOBS_VERSION, Connection, Rpc, time_left
+from ._connection import JOBS_VERSION, WORKFLOWS_VERSION, Connection, Rpc, time_left
 from ._encoding import Data, Duration, to_bytes, to_millis, to_seconds, to_text, to_time
 from ._proto import durable_topics_pb2 as pb
 from ._pubsub import Gap
@@ -33,6 +33,7 @@ _APPEND_ONCE = Rpc(_SERVICE + "AppendOnce", pb.AppendResponse, Retry.WRITE)
 _FETCH = Rpc(_SERVICE + "Fetch", pb.FetchResponse)
 _COMMIT = Rpc(_SERVICE + "CommitCursor", pb.CommitCursorResponse, Retry.WRITE)
 _DELETE_CONSUMER = Rpc(_SERVICE + "DeleteConsumer", pb.DeleteConsumerResponse, Retry.WRITE)
+_CREATE_FEED = Rpc(_SERVICE + "CreateFeed", pb.CreateFeedResponse, Retry.WRITE)
 
 _CONSUMER_POLL = 20.0
 _RETENTION_VERSION = 11
@@ -57,6 +58,15 @@ class Batch:
 
 
 @dataclasses.dataclass(frozen=True)
+class TopicFeed:
+    # The actor type and the method that get the records.
+    to: str
+    method: str
+    # Why it delivers nothing at the moment, although records wait; empty if it does.
+    paused: str
+
+
+@dataclasses.dataclass(frozen=True)
 class TopicInfo:
     first: int
     last: int
@@ -68,12 +78,21 @@ class TopicInfo:
     max_bytes: int = 0
     # The size of the kept data and subjects, if it is known.
     bytes: int | None = None
+    # For each consumer that the cluster runs: where its records go.
+    feeds: dict[str, TopicFeed] = dataclasses.field(default_factory=dict)
 
 
 def _info(wire: pb.TopicInfo) -> TopicInfo:
     consumers = {each.name: each.next for each in wire.consumers}
     size = wire.bytes if wire.HasField("bytes") else None
-    return TopicInfo(wire.first, wire.last, wire.max_messages, consumers, wire.max_age_ms / 1000, wire.max_bytes, size)
+    feeds = {
+        each.name: TopicFeed(each.feed.actor_type, each.feed.method, each.feed.paused)
+        for each in wire.consumers
+        if each.HasField("feed")
+    }
+    return TopicInfo(
+        wire.first, wire.last, wire.max_messages, consumers, wire.max_age_ms / 1000, wire.max_bytes, size, feeds
+    )
 
 
 def _age(age: Duration | None) -> int | None:
@@ -213,7 +232,7 @@ class AsyncTopic:
         return (await self._connection.write(_DELETE, pb.DeleteTopicRequest(topic=self._name), timeout)).deleted
 
     async def describe(self, *, timeout: Duration | None = None) -> TopicInfo:
-        """The topic's size and limits, and its consumers' cursors."""
+        """The topic's size and limits, and its consumers' cursors and feeds."""
         return _info(await self._connection.call(_DESCRIBE, pb.DescribeTopicRequest(topic=self._name), timeout))
 
     async def append(
@@ -268,8 +287,23 @@ class AsyncTopic:
         request = pb.CommitCursorRequest(topic=self._name, consumer=consumer, next=next, rewind=rewind)
         await self._connection.write(_COMMIT, request, timeout)
 
+    async def feed(self, consumer: str, *, to: str, method: str, timeout: Duration | None = None) -> bool:
+        """Makes the cluster send each record once, and in order, to `method` of the durable actor `to:SUBJECT`.
+
+        The record's data is the JSON argument. Returns False if the feed exists, and fails with ALREADY_EXISTS if the
+        consumer feeds another type or method. `delete_consumer` ends the feed.
+        """
+        request = pb.CreateFeedRequest(
+            topic=self._name,
+            consumer=to_text(consumer, "consumer"),
+            actor_type=to_text(to, "to"),
+            method=to_text(method, "method"),
+        )
+        timeout = await self._connection.require_version(WORKFLOWS_VERSION, "a topic's feed", timeout)
+        return (await self._connection.call(_CREATE_FEED, request, timeout)).created
+
     async def delete_consumer(self, consumer: str, *, timeout: Duration | None = None) -> bool:
-        """Deletes a consumer's cursor, and returns whether it existed."""
+        """Deletes a consumer's cursor, ends its feed if it has one, and returns whether it existed."""
         request = pb.DeleteConsumerRequest(topic=self._name, consumer=consumer)
         timeout = await self._before_deletion(consumer, timeout)
         return (await self._connection.write(_DELETE_CONSUMER, request, timeout)).deleted

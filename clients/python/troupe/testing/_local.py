@@ -20,6 +20,7 @@ from ..errors import Code, TroupeError, UnknownOutcomeError, error_for
 from . import _rules
 from ._durations import to_seconds
 from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, parse, sent_by, type_of
+from ._limiters import Limiters
 from ._link import Link
 from ._rules import refusal
 from ._stored import Message, Receipt, Result, StoredActor
@@ -53,7 +54,10 @@ class LocalKit(Kit):
 class _LocalRuntime:
     def __init__(self, now: int, timeout: float) -> None:
         self._now = now
-        self._asker = Asker(self.ask, lambda given: to_millis(timeout if given is None else given, "timeout") / 1000)
+        self._asker = Asker(
+            self.ask, lambda given: to_millis(timeout if given is None else given, "timeout") / 1000, self._throttle
+        )
+        self._limiters = Limiters(now)
         self._numbers = itertools.count(1)
         # Message IDs must not recur, because a service that deduplicates by them may outlive the kit.
         self._token = secrets.token_hex(8)
@@ -182,6 +186,9 @@ class _LocalRuntime:
         for letter, _ in letters:
             self._enqueue(stored, Message(letter.turn, is_outcome=letter.is_outcome))
         return len(letters)
+
+    async def _throttle(self, request: virtual_pb2.ThrottleRequest, timeout: float) -> virtual_pb2.ThrottleResponse:
+        return self._limiters.throttle(request, self._now)
 
     def _actor(self, name: str) -> StoredActor:
         if name not in self._actors:
@@ -323,6 +330,8 @@ class _LocalRuntime:
             # It is out of the inbox meanwhile, where its own turn could cancel it as a tick.
             message, stays = actor.inbox.popleft(), True
             message.turn.attempt = message.failures + 1
+            if actor.durable:
+                message.turn.booking = message.booking
             try:
                 result = await self._run(actor, message.turn, reply_is_stored=actor.durable)
                 stays = self._is_retried(actor, message, result)
@@ -358,7 +367,12 @@ class _LocalRuntime:
         if effects.code:
             failure = error_for(effects.code, effects.error, "APPLICATION")
             return Result(
-                "", failure, effects.retry_after_ms, effects.no_retry, effects.undecodable, effects.invalid_result
+                error=failure,
+                retry_after=effects.retry_after_ms,
+                booking=effects.booking,
+                no_retry=effects.no_retry,
+                undecodable=effects.undecodable,
+                invalid_result=effects.invalid_result,
             )
         try:
             _rules.check_turn(declared, effects, self._durable)

@@ -28,6 +28,7 @@ class Result:
     reply: str = ""
     error: TroupeError | None = None
     retry_after: int = 0
+    booking: bytes = b""
     no_retry: bool = False
     undecodable: bool = False
     invalid_result: bool = False
@@ -51,11 +52,15 @@ class Message:
     waits_for_worker: bool = False
     unhandled: Unhandled | None = None
     last_error: str = ""
+    # Its position at a rate limiter, from its previous turn.
+    booking: bytes = b""
 
     def on_failure(self, result: Result, policy: pb.RetryPolicy, now: int) -> bool:
         """Schedules the next attempt, and returns whether there is one."""
         assert result.error
         reason, self.last_error = result.error.reason, str(result.error)
+        if reason == "APPLICATION":
+            self.booking = result.booking
         pause: float | None
         if reason in ("HOST_UNAVAILABLE", "SUSPENDED"):
             pause, self.waits_for_worker = math.inf, True
@@ -65,7 +70,7 @@ class Message:
             self.stalls += 1
             pause = 1000 if self.stalls < _MAX_STALLS else None
         elif result.retry_after:
-            pause, self.failing_since = max(result.retry_after, 100), None
+            pause, self.failing_since = max(result.retry_after, 1 if result.booking else 100), None
         elif result.no_retry:
             pause = None
         elif self.request and reason != "UNKNOWN_MESSAGE" and not _rules.is_transient(result.error):

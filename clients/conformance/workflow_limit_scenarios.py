@@ -85,6 +85,8 @@ class WorkflowCodeTest(WorkflowScenario):
         node.wait_until("the sixth attempt is next", lambda: self.call("status", "a")["attempt"] > 5)
         self.assertEqual((self.status()["status"], self.dead_letters("a"), tags(buggy)), ("running", [], ["step"]))
         fixed = self.host_flow(self.peer, version=2)
+        # The pause before the sixth attempt is about as long as a command's deadline.
+        node.wait_until("the run has ended", lambda: self.status()["status"] != "running", 2 * node.DEADLINE)
         self.assertEqual((self.result(), tags(fixed)), (["step", "fixed"], ["fixed"]))
 
     @needs("await_check")

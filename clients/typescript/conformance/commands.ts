@@ -2,7 +2,8 @@
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
 import * as troupe from "@troupe/client";
 
-import { abruptly, counterType, describe, wait } from "./counter.js";
+import { abruptly, counterType, describe, type Surroundings, wait } from "./counter.js";
+import { flowTypes } from "./scripted-flow.js";
 import { type ReceivedValues, summaryOf, VALUES } from "./values.js";
 
 interface Operation {
@@ -90,6 +91,10 @@ export interface Command {
   quota_bytes: number;
   path: string[];
   operations: troupe.StateOperation[];
+  run: string;
+  input?: unknown;
+  version?: number;
+  keep_ms?: number;
 }
 
 type Handler = (command: Command, options: { timeoutMs: number }) => unknown;
@@ -196,6 +201,16 @@ function statusOf({ state = null, lastError, deadLetterCount, deadLetters, ...re
   return { ...rest, state, last_error: lastError, ...letters };
 }
 
+function surroundingsOf(command: Command): Surroundings {
+  const connected = client;
+  return {
+    emit: (event) => emit(command, event),
+    exit: () => platform.exit(),
+    clientOf: (context) => platform.handlerClient(connected, context),
+  };
+}
+
+const runOf = (c: Command) => client.workflow(c.type, c.run);
 const retentionOf = (c: Command) => ({ maxMessages: c.max_messages, maxAgeMs: c.max_age_ms, maxBytes: c.max_bytes });
 const stateOf = ({ version, value = null }: troupe.StateValue) => ({ version, value });
 
@@ -312,13 +327,19 @@ const handlers: Record<string, Handler> = {
     return { count: await client.actor(c.actor).replayDeadLetters(options) };
   },
   async host(c, options) {
-    const connected = client;
-    const type = counterType(c, {
-      emit: (event) => emit(c, event),
-      exit: () => platform.exit(),
-      clientOf: (context) => platform.handlerClient(connected, context),
-    });
-    serve(c, await client.host([type], { ...options, concurrency: c.concurrency }));
+    serve(c, await client.host([counterType(c, surroundingsOf(c))], { ...options, concurrency: c.concurrency }));
+  },
+
+  flow_host: async (c, options) => serve(c, await client.host(flowTypes(c, surroundingsOf(c)), options)),
+  flow_start: (c, options) => runOf(c).start(c.input, options),
+  flow_signal: (c, options) => runOf(c).signal(c.name, c.value, options),
+  flow_cancel: (c, options) => runOf(c).cancel(options),
+  flow_result: async (c, options) => ({ result: await runOf(c).result(options) }),
+  async flow_status(c, options) {
+    const { status, input = null, result = null, error, log, waitingFor } = await runOf(c).status(options);
+    const brief = ({ kind, name }: troupe.RunEntry) => ({ kind, name });
+    const failure = error && { code: error.code, message: error.message };
+    return { status, input, result, failure, log: log.map(brief), waiting: waitingFor.map(brief) };
   },
 
   async publish(c, options) {
@@ -366,6 +387,13 @@ const handlers: Record<string, Handler> = {
       (signal) => client.topic(c.topic).consume(c.consumer, { signal }),
       (message) => message,
     ),
+  feed: async (c, options) => ({
+    created: await client.topic(c.topic).feed(c.consumer, { ...options, to: c.to ?? "", method: c.method }),
+  }),
+  async feeds(c, options) {
+    const { consumers } = await client.topic(c.topic).describe(options);
+    return { feeds: consumers.flatMap(({ name, feed }) => (feed ? { consumer: name, ...feed } : [])) };
+  },
   async take(c) {
     const sequences = [];
     const failure = new Error("the loop's body has failed");

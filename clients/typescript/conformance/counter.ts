@@ -8,11 +8,17 @@ interface State {
   label?: string;
 }
 
-type Context = troupe.ActorContext<State>;
-type Durable = troupe.JobContext<State>;
+type Context = troupe.ActorContext<State> & troupe.Throttling;
+type Durable = troupe.JobContext<State> & troupe.Throttling;
+
+export interface RateLimit {
+  name: string;
+  per_second: number;
+}
 
 interface Steps {
   tag?: string;
+  throttle?: RateLimit[];
   ms?: number;
   hold?: string;
   stubborn?: boolean;
@@ -70,6 +76,22 @@ export function abruptly(): never {
   throw Object.create(null);
 }
 
+export async function throttleAll(context: troupe.Throttling, limits: RateLimit[] = []): Promise<void> {
+  for (const { name, per_second } of limits) await context.throttle(name, { perSecond: per_second });
+}
+
+export function retryOf({ retry }: Command): troupe.RetryPolicy | undefined {
+  if (!retry) return undefined;
+  return {
+    maxAttempts: retry.max_attempts,
+    maxDurationMs: retry.max_duration_ms,
+    initialBackoffMs: retry.initial_backoff_ms,
+    backoffMultiplier: retry.backoff_multiplier,
+    maxBackoffMs: retry.max_backoff_ms,
+    jitter: retry.no_jitter ? false : undefined,
+  };
+}
+
 function refuse(): never {
   throw new troupe.TroupeError("FAILED_PRECONDITION", "refused");
 }
@@ -98,7 +120,9 @@ function hooksOf(around: Surroundings) {
 
 async function run(context: Context, steps: Steps, around: Surroundings): Promise<number> {
   const { tag, hold, ms = 0, stubborn, crash, outage, later_ms, no_retry, ask, n = 0 } = steps;
-  around.emit({ tag, step: "started", id: context.messageId, attempt: (context as Durable).attempt });
+  await throttleAll(context, steps.throttle);
+  const { messageId: id, actor, attempt } = context as Durable;
+  around.emit({ tag, step: "started", id, actor, attempt, at_ms: Date.now() });
   const client = around.clientOf(context);
   while (hold !== undefined && (await client.kv.get(hold))) await wait(50);
   const signal = stubborn ? undefined : context.signal;
@@ -123,7 +147,7 @@ async function run(context: Context, steps: Steps, around: Surroundings): Promis
 
 /** The actor that the scenarios host. */
 export function counterType(command: Command, around: Surroundings): troupe.ActorType {
-  const { type: name, turn_timeout_ms: turnTimeoutMs, inbox_capacity: inboxCapacity, retry } = command;
+  const { type: name, turn_timeout_ms: turnTimeoutMs, inbox_capacity: inboxCapacity } = command;
   const state = (): State => ({ count: 0 });
   const common = {
     async add(context: Context, n: number) {
@@ -181,14 +205,7 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
   return troupe.durableActor<State, string>({
     ...definition,
     schemaVersion: command.schema_version,
-    retry: retry && {
-      maxAttempts: retry.max_attempts,
-      maxDurationMs: retry.max_duration_ms,
-      initialBackoffMs: retry.initial_backoff_ms,
-      backoffMultiplier: retry.backoff_multiplier,
-      maxBackoffMs: retry.max_backoff_ms,
-      jitter: retry.no_jitter ? false : undefined,
-    },
+    retry: retryOf(command),
     methods: {
       ...common,
       forward(context: Durable, { to, n, method = "add", arg = n }: Onward & { to: string }) {

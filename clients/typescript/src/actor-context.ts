@@ -143,3 +143,13 @@ export interface JobContext<State, Names extends string = string> extends Durabl
    */
   deleteActor(): void;
 }
+
+/** What the contexts of actors and steps have in addition. It is apart so that mocks of those stay complete. */
+export interface Throttling {
+  /**
+   * Keeps all handlers that use this name, on all workers, within a rate from 0.0001 to 100,000 a second. Await it
+   * first, once in a turn, and let its error pass: for a wait above 100 ms it ends the turn, and the handler runs again
+   * later without using up an attempt. An ask cannot wait, and fails with RESOURCE_EXHAUSTED.
+   */
+  throttle(name: string, rate: { perSecond: number }): Promise<void>;
+}

@@ -1,7 +1,7 @@
 import type { Caller, CallOptions } from "./caller.js";
 import { JOBS_VERSION, sinceVersion } from "./cluster-version.js";
 import { type DeadLetterInfo, deadLetterOf } from "./dead-letters.js";
-import { TroupeError } from "./errors.js";
+import { hasCode, TroupeError } from "./errors.js";
 import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
 import { fromJson } from "./json.js";
 import { after, sleep } from "./time.js";
@@ -35,10 +35,16 @@ const MAX_WAIT_MS = 20_000;
 // A node that answers a wait early must not cause a busy loop.
 const MIN_INTERVAL_MS = 100;
 
-export async function getStatus(caller: Caller, actor: string, options: CallOptions, waitMs = 0): Promise<ActorStatus> {
+export async function getStatus(
+  caller: Caller,
+  actor: string,
+  options: CallOptions,
+  waitMs = 0,
+  afterVersion?: bigint,
+): Promise<ActorStatus> {
   const policy = { kind: "read", holdMs: waitMs } as const;
   const status = await sinceVersion(caller, JOBS_VERSION, "an actor's status", options, () =>
-    caller.call(VirtualActorService.method.getActorStatus, { actor, waitMs }, options, policy),
+    caller.call(VirtualActorService.method.getActorStatus, { actor, waitMs, afterVersion }, options, policy),
   );
   const { exists, version, state, idle, running, queued, attempt, lastError, deadLetterCount } = status;
   return {
@@ -57,26 +63,56 @@ export async function getStatus(caller: Caller, actor: string, options: CallOpti
   };
 }
 
-export async function waitIdle(caller: Caller, actor: string, options: CallOptions): Promise<ActorStatus> {
+export function waitIdle(caller: Caller, actor: string, options: CallOptions): Promise<ActorStatus> {
+  return pollStatus(caller, actor, options, { goal: "idle", wakes: "idle", isDone: ({ idle }) => idle });
+}
+
+interface Poll {
+  /** For the error at the timeout. */
+  goal: string;
+  /** What makes the node answer a long poll. */
+  wakes: "idle" | "commit";
+  isDone: (status: ActorStatus) => boolean;
+}
+
+/** Gives the first status that `isDone` accepts. */
+export async function pollStatus(
+  caller: Caller,
+  actor: string,
+  options: CallOptions,
+  poll: Poll,
+): Promise<ActorStatus> {
   const timeoutMs = caller.timeoutOf(options);
   const deadline = performance.now() + timeoutMs;
-  const late = new TroupeError("DEADLINE_EXCEEDED", `no node reported ${actor} as idle within ${timeoutMs} ms`);
   const scope = caller.scope(options.signal);
   const { signal } = scope;
+  let late: TroupeError | undefined;
   // The timeout cancels the long poll. As its deadline, it would make the client leave a healthy node.
-  const cancelTimer = after(timeoutMs, () => scope.abort(late));
+  const cancelTimer = after(timeoutMs, () => {
+    late = new TroupeError("DEADLINE_EXCEEDED", `no node reported ${actor} as ${poll.goal} within ${timeoutMs} ms`);
+    scope.abort(late);
+  });
   try {
-    for (;;) {
+    for (let afterVersion: bigint | undefined; ;) {
       const startedAt = performance.now();
-      const waitMs = Math.min(Math.max(Math.ceil(deadline - startedAt), 1), MAX_WAIT_MS);
-      const status = await getStatus(caller, actor, { ...options, signal, timeoutMs: Infinity }, waitMs);
-      if (status.idle) return status;
-      await sleep(startedAt + MIN_INTERVAL_MS - performance.now(), signal);
+      // A wait for a commit needs the version from a first answer.
+      const waits = poll.wakes === "idle" || afterVersion !== undefined;
+      const waitMs = waits ? Math.min(Math.max(Math.ceil(deadline - startedAt), 1), MAX_WAIT_MS) : 0;
+      const read = (ms: number) =>
+        getStatus(caller, actor, { ...options, signal, timeoutMs: Infinity }, ms, afterVersion);
+      const status = await read(waitMs).catch((error: unknown) => {
+        // Too many calls wait at this node, so this one polls instead.
+        if (afterVersion !== undefined && hasCode(error, "RESOURCE_EXHAUSTED")) return read(0);
+        throw error;
+      });
+      if (poll.isDone(status)) return status;
+      if (poll.wakes === "commit" && status.version !== afterVersion) afterVersion = status.version;
+      else await sleep(startedAt + MIN_INTERVAL_MS - performance.now(), signal);
     }
   } catch (error) {
-    throw signal.reason === late ? late : error;
+    throw late && signal.reason === late ? late : error;
   } finally {
     cancelTimer();
-    scope.abort();
+    scope.abort(null);
   }
 }

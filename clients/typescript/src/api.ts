@@ -1,6 +1,6 @@
 // What the entry points for Node and for browsers have in common.
 export type { ActorContext, AskOptions, DurableContext, HookContext } from "./actor-context.js";
-export type { JobContext, Outcome, RequestOptions, Schedule } from "./actor-context.js";
+export type { JobContext, Outcome, RequestOptions, Schedule, Throttling } from "./actor-context.js";
 export type { ActorCallOptions, ActorRef, ManagedActorRef, TypedActorRef } from "./actor-ref.js";
 export type { ActorStatus } from "./actor-status.js";
 export type { ActorDefinition, ActorMethod, ActorType, DurableDefinition, RetryPolicy } from "./actor-type.js";
@@ -11,9 +11,10 @@ export type { Client, ClientOptions } from "./client.js";
 export type { DeadLetterInfo, Replayed } from "./dead-letters.js";
 export type { AppendOptions, CommitOptions, ConsumeOptions, DurableTopic } from "./durable-topic.js";
 export type { Fetched, FetchOptions, Retention, StoredMessage, TopicInfo } from "./durable-topic.js";
+export type { Feed, FeedOptions } from "./durable-topic.js";
 export type { Condition, Entry } from "./entry.js";
 export { type Code, ConditionFailedError, DoNotRetryError, type Reason, RetryLaterError } from "./errors.js";
-export { TroupeError, UnknownOutcomeError } from "./errors.js";
+export { TroupeError, UnknownOutcomeError, WorkflowCancelledError } from "./errors.js";
 export type { HandlerContext } from "./handler-context.js";
 export type { HostOptions } from "./host.js";
 export type { DeleteOptions, Kv, ListOptions, ScanOptions, SetOptions } from "./kv.js";
@@ -30,3 +31,6 @@ export { actorName, ownMethod } from "./typed-calls.js";
 export { type Bytes, text } from "./values.js";
 export type { Watch, WatchEvent, WatchOptions } from "./watch.js";
 export type { Task, TaskHandler, TaskResult, WorkerPool, WorkOptions } from "./worker-pool.js";
+export type { RunEntry, RunStatus, WorkflowRun } from "./workflow-run.js";
+export type { Flow, StepContext, Steps, StepsDefinition, Workflow, WorkflowDefinition } from "./workflow.js";
+export { steps, workflow } from "./workflow.js";

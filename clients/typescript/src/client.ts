@@ -18,9 +18,11 @@ import { StatePool } from "./state-pool.js";
 import type { Transport } from "./transport.js";
 import { type ActorApi, type ActorName, type ApiOf, joinName, nameOfType } from "./typed-calls.js";
 import type { NameOf, TypedActorType } from "./typed-calls.js";
-import { type Bytes, randomId } from "./values.js";
+import { type Bytes, checkText, randomId } from "./values.js";
 import { pages } from "./wire.js";
 import { WorkerPool } from "./worker-pool.js";
+import { WorkflowRun } from "./workflow-run.js";
+import type { Workflow } from "./workflow.js";
 
 export interface ClientOptions {
   /** The deadline of calls that set none. The default is 10 s. */
@@ -145,9 +147,19 @@ export class Client {
     return replayDeadLetters(this.caller, { type: nameOfType(type) }, options);
   }
 
-  /** Runs the handlers of these actor types in this process. Resolves once a node has accepted them. */
+  /** Runs these actor types, workflows and steps in this process. Resolves once a node has accepted them. */
   host(types: readonly ActorType[], options: HostOptions = {}): Promise<Service> {
     return host(this.caller, (caller) => new Client(caller, this.publisher, this.appender), types, options);
+  }
+
+  /** A handle for the run of a workflow with this ID. It makes no call. */
+  workflow<Input, Result>(workflow: Workflow<Input, Result>, id: string): WorkflowRun<Input, Result>;
+  /** The workflow is given by its name, so the types are not checked. */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures
+  workflow<Input = unknown, Result = unknown>(workflow: string, id: string): WorkflowRun<Input, Result>;
+  workflow(workflow: ActorType | string, id: string): WorkflowRun {
+    checkText("a run's ID", id);
+    return new WorkflowRun(this.caller, `${nameOfType(workflow)}:${id}`);
   }
 
   /** A handle for the durable topic of this name. It makes no call. */

@@ -4,6 +4,8 @@ import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 
 /** That of release 0.5. */
 export const JOBS_VERSION = 12;
+/** It brings rate limits and feeds. */
+export const FLOW_VERSION = 15;
 
 const REMEDY = "upgrade all nodes, and then run `troupe upgrade finalize`";
 

@@ -1,8 +1,10 @@
+import type { ActorType } from "./actor-type.js";
 import type { Appender } from "./appender.js";
 import type { Caller, CallOptions } from "./caller.js";
-import { JOBS_VERSION, requireVersion, sinceVersion } from "./cluster-version.js";
+import { FLOW_VERSION, JOBS_VERSION, requireVersion, sinceVersion } from "./cluster-version.js";
 import { hasCode, messageOf, UnknownOutcomeError } from "./errors.js";
 import { DurableTopicService, type TopicInfo as WireInfo } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
+import { nameOfType } from "./typed-calls.js";
 import { type Bytes, bytes, uint64 } from "./values.js";
 
 export interface StoredMessage {
@@ -64,6 +66,21 @@ export interface Retention {
   maxBytes?: number;
 }
 
+export interface FeedOptions extends CallOptions {
+  /** A durable actor type, or its name. A message goes to TYPE:SUBJECT, or to TYPE:_ if its subject is no valid ID. */
+  to: ActorType | string;
+  /** It gets the message's data as its JSON argument. */
+  method: string;
+}
+
+/** Where the cluster delivers the messages of a consumer. */
+export interface Feed {
+  to: string;
+  method: string;
+  /** Why it delivers nothing at the moment, although messages wait; empty if it does. */
+  paused: string;
+}
+
 export interface TopicInfo {
   maxMessages: bigint;
   /** 0 for no limit. */
@@ -74,7 +91,7 @@ export interface TopicInfo {
   /** The oldest message that is kept, and the newest. */
   first: bigint;
   last: bigint;
-  consumers: { name: string; next: bigint }[];
+  consumers: { name: string; next: bigint; feed?: Feed }[];
 }
 
 /** What a fetch has shown of the consumer. A commit with these changes nothing after a rewind. */
@@ -94,7 +111,11 @@ function encodeRetention(retention: Retention) {
 
 function infoOf(info: WireInfo): TopicInfo {
   const { maxMessages, maxBytes, first, last } = info;
-  const consumers = info.consumers.map(({ name, next }) => ({ name, next }));
+  const consumers = info.consumers.map(({ name, next, feed }) => ({
+    name,
+    next,
+    ...(feed && { feed: { to: feed.actorType, method: feed.method, paused: feed.paused } }),
+  }));
   const size = info.bytes !== undefined && { bytes: info.bytes };
   return { maxMessages, maxAgeMs: Number(info.maxAgeMs), maxBytes, ...size, first, last, consumers };
 }
@@ -200,6 +221,16 @@ export class DurableTopic {
     }
   }
 
+  /**
+   * Makes the cluster run this consumer: it sends each message once, and in order, to the actor of its subject, until
+   * `deleteConsumer`. Returns false if the feed exists, and throws ALREADY_EXISTS if that has another target.
+   */
+  async feed(consumer: string, options: FeedOptions): Promise<boolean> {
+    const request = { topic: this.name, consumer, actorType: nameOfType(options.to), method: options.method };
+    const create = () => this.caller.call(rpc.createFeed, request, options, { kind: "write" });
+    return (await sinceVersion(this.caller, FLOW_VERSION, "a feed", options, create)).created;
+  }
+
   private log(consumer: string, event: string): void {
     this.caller.settings.log(`the consumer ${consumer} of ${this.name} ${event}`);
   }
@@ -261,7 +292,7 @@ export class DurableTopic {
     }
   }
 
-  /** Returns whether the consumer existed. */
+  /** Also ends its feed, if it has one. Returns whether the consumer existed. */
   async deleteConsumer(consumer: string, options: CallOptions = {}): Promise<boolean> {
     const request = { topic: this.name, consumer };
     return (await this.caller.write(rpc.deleteConsumer, (requestId) => ({ ...request, requestId }), options)).deleted;

@@ -97,6 +97,38 @@ export class DoNotRetryError extends TroupeError {
   }
 }
 
+/** Ends a turn whose message has to wait for a rate limit. The node keeps the booking with the message. */
+export class ThrottledError extends RetryLaterError {
+  constructor(
+    delayMs: number,
+    message: string,
+    readonly booking: Uint8Array,
+  ) {
+    super(delayMs, message);
+  }
+}
+
+/** A workflow's function gets this when its run is cancelled. If it lets it pass, the run ends as cancelled. */
+export class WorkflowCancelledError extends TroupeError {
+  override name = "WorkflowCancelledError";
+
+  constructor(message: string) {
+    super("CANCELLED", message);
+  }
+}
+
+/** A handler has found that the actor's state does not fit this worker's code. It may fit another's. */
+export class IncompatibleStateError extends Error {
+  static is(thrown: unknown): thrown is IncompatibleStateError {
+    try {
+      return thrown instanceof IncompatibleStateError;
+    } catch {
+      // Even `instanceof` throws for a revoked proxy.
+      return false;
+    }
+  }
+}
+
 /** The argument does not fit this worker's method. It may fit another's. */
 export class UndecodableError extends TroupeError {
   constructor(method: string, cause: unknown) {
@@ -145,6 +177,7 @@ interface HandlerFailure {
   code: number;
   error: string;
   retryAfterMs?: number;
+  booking?: Uint8Array;
   noRetry?: boolean;
   undecodable?: boolean;
   invalidResult?: boolean;
@@ -155,6 +188,7 @@ function decidingError(thrown: unknown): TroupeError | undefined {
   const members = membersOf(thrown).filter((each) => each instanceof TroupeError);
   return (
     members.find((each) => each instanceof DoNotRetryError) ??
+    members.find((each) => each instanceof ThrottledError) ??
     members.find((each) => each instanceof RetryLaterError) ??
     members[0]
   );
@@ -191,7 +225,8 @@ export function handlerFailure(thrown: unknown): HandlerFailure {
     const deciding = decidingError(thrown);
     if (deciding instanceof RetryLaterError) {
       const retryAfterMs = Math.min(Math.max(Math.ceil(deciding.delayMs), 1), MAX_RETRY_DELAY_MS);
-      return { ...failure("UNAVAILABLE"), retryAfterMs };
+      const booking = deciding instanceof ThrottledError && { booking: deciding.booking };
+      return { ...failure("UNAVAILABLE"), retryAfterMs, ...booking };
     }
     if (deciding instanceof DoNotRetryError) return { ...failure(codeNamed(deciding.code)), noRetry: true };
     if (deciding instanceof UndecodableError) return { ...failure(deciding.code), undecodable: true };

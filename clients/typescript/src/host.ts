@@ -237,7 +237,7 @@ export async function host(
   const clientFor: Host["clientFor"] = (traceparent, chain) => clientOf(caller.withTrace(traceparent, chain));
   const hooks = new PassivationHooks({ clientFor, log });
   const awaitPassivation = (actor: string) => hooks.awaitFor(actor);
-  const dispatcher = new Dispatcher(types, concurrency, { clientFor, log, awaitPassivation }, hooks, onError);
+  const dispatcher = new Dispatcher(types, concurrency, { caller, clientFor, log, awaitPassivation }, hooks, onError);
   const spec = {
     method: HostService.method.host,
     request: () => ({

@@ -2,7 +2,8 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
 import { JOBS_VERSION, needsVersion } from "./cluster-version.js";
-import { checkingResult, handlerFailure, invalid, onlyRetriesLater, TroupeError } from "./errors.js";
+import { checkingResult, handlerFailure, IncompatibleStateError, invalid, onlyRetriesLater } from "./errors.js";
+import { TroupeError } from "./errors.js";
 import {
   type Invocation,
   type Invocation_Turn,
@@ -122,8 +123,7 @@ export class Run {
     try {
       if (type.durable) this.stateJson = storedState(type, invocation);
     } catch (error) {
-      this.host.log(`cannot read the state of ${invocation.actor}`, error);
-      return { id, stateError: handlerFailure(error).error };
+      return this.stateFailure(error);
     }
 
     const turns: TurnResult[] = [];
@@ -144,6 +144,12 @@ export class Run {
         turns.push(result);
         if (result.passivate || result.deletesActor) break;
       } catch (error) {
+        if (IncompatibleStateError.is(error)) {
+          // A result has either turns or this error. After the earlier turns, the message comes again.
+          if (turns.length > 0) break;
+          cancelTimer?.();
+          return this.stateFailure(error);
+        }
         const failure = this.failureOf(message, error);
         size += sizeOf(failure);
         turns.push(failure);
@@ -154,6 +160,12 @@ export class Run {
     cancelTimer?.();
     if (type.durable && type.onPassivate) instance.stateJson = this.stateJson;
     return { id, turns };
+  }
+
+  private stateFailure(error: unknown): Result {
+    const { id, actor } = this.invocation;
+    this.host.log(`cannot read the state of ${actor}`, error);
+    return { id, stateError: handlerFailure(error).error };
   }
 
   private keepState({ stateJson = "", deletesState }: TurnResult): void {

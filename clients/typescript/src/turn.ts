@@ -1,9 +1,11 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { AskOptions, HookContext, JobContext, Outcome, RequestOptions, Schedule } from "./actor-context.js";
+import type { Throttling } from "./actor-context.js";
 import { READ_ONLY } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
 import { type CallChain, withChain } from "./call-chain.js";
+import type { Caller } from "./caller.js";
 import type { Client } from "./client.js";
 import { needsVersion } from "./cluster-version.js";
 import { checkingResult, codeNamed, invalid, TroupeError, UndecodableError } from "./errors.js";
@@ -15,6 +17,7 @@ import type {
 } from "./gen/troupe/actor/v1/host_pb.js";
 import { fromJson, toJson } from "./json.js";
 import { encodeSchedule } from "./schedule.js";
+import { checkRateLimit, throttle } from "./throttle.js";
 import type { OwnMethod } from "./typed-calls.js";
 import { inRange } from "./values.js";
 import { WatchedPromise } from "./watched-promise.js";
@@ -23,6 +26,7 @@ type Reminder = MessageInitShape<typeof InvocationResult_ReminderSchema>;
 type Send = MessageInitShape<typeof InvocationResult_SendSchema>;
 
 export interface Host {
+  caller: Caller;
   clientFor: (traceparent: string | undefined, chain: CallChain) => Client;
   log: (message: string, error: unknown) => void;
   /** As in HostResponse. */
@@ -65,7 +69,7 @@ async function argumentOf({ replies, decoders = {} }: ActorType, { method, json 
 }
 
 /** The context of one run of a handler, which collects its effects. */
-export class Turn implements JobContext<unknown> {
+export class Turn implements JobContext<unknown>, Throttling {
   readonly actor: string;
   readonly id: string;
   readonly sender: string;
@@ -85,6 +89,7 @@ export class Turn implements JobContext<unknown> {
   deletesActor = false;
   private readonly chain: CallChain;
   private returned = false;
+  private throttled = false;
   private readonly afterReturn: (() => void)[] = [];
 
   constructor(
@@ -170,16 +175,37 @@ export class Turn implements JobContext<unknown> {
     this.tells.push({ actor, method, json: resultJson(argument, "argument") });
   }
 
-  // A handler that starts several asks awaits them one by one, or not at all once the first has failed.
   ask<Reply>(actor: string, method: string, argument?: unknown, options: AskOptions = {}): Promise<Reply> {
-    const reply = WatchedPromise.of(this.startAsk<Reply>(actor, method, argument, options), (error) => {
+    return this.watched("an ask", this.startAsk<Reply>(actor, method, argument, options));
+  }
+
+  throttle(name: string, rate?: { perSecond: number }): Promise<void> {
+    return this.watched("a call of throttle", this.startThrottle(name, rate?.perSecond));
+  }
+
+  // A handler that starts several calls awaits them one by one, or not at all once the first has failed.
+  private watched<T>(what: string, call: Promise<T>): Promise<T> {
+    const promise = WatchedPromise.of(call, (error) => {
       const report = () => {
-        if (!reply.watched) this.host.log(`${this.site} has not awaited an ask that failed`, error);
+        if (!promise.watched) this.host.log(`${this.site} has not awaited ${what} that failed`, error);
       };
       if (this.returned) report();
       else this.afterReturn.push(report);
     });
-    return reply;
+    return promise;
+  }
+
+  private async startThrottle(limiter: string, perSecond: number | undefined): Promise<void> {
+    checkRateLimit(limiter, perSecond);
+    if (this.returned) throw new TroupeError("FAILED_PRECONDITION", "the handler has returned, so it cannot throttle");
+    // A message has one booking, so each of two limits would make it miss its time at the other.
+    if (this.throttled) {
+      const cause = `a turn may call throttle only once, and "${limiter}" is its second rate limit`;
+      throw new TroupeError("FAILED_PRECONDITION", `${cause}; use two steps or messages`);
+    }
+    this.throttled = true;
+    const caller = this.host.caller.withTrace(this.traceparent);
+    await throttle(caller, { limiter, perSecond, booking: this.message.booking }, this.signal);
   }
 
   private async startAsk<Reply>(actor: string, method: string, argument: unknown, given: AskOptions): Promise<Reply> {

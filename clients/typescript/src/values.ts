@@ -20,6 +20,13 @@ export function checkText(name: string, value: unknown): void {
   if (!isUnicode(value)) invalid(`${name} has half a surrogate pair; use valid Unicode`);
 }
 
+export const byteLength = (value: string) => encoder.encode(value).length;
+
+export function checkName(name: string, value: string, maxBytes: number): void {
+  checkText(name, value);
+  if (value === "" || byteLength(value) > maxBytes) invalid(`${name} must have 1 to ${maxBytes} bytes of UTF-8`);
+}
+
 const isByte = (item: unknown) => typeof item === "number" && (item & 255) === item;
 
 /** Copies, so that a retry sends the same bytes even if the caller reuses its buffer. */
@@ -56,6 +63,8 @@ export function inRange(name: string, value: number | undefined, min: number, ma
   invalid(`${name} must be an integer from ${min} to ${max}, not ${value}`);
 }
 
+export const hex = (value: Uint8Array) => Array.from(value, (byte) => byte.toString(16).padStart(2, "0")).join("");
+
 export function randomId(): string {
-  return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return hex(crypto.getRandomValues(new Uint8Array(16)));
 }

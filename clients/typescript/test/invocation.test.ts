@@ -5,7 +5,8 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 
 import type { DurableContext } from "../src/actor-context.js";
 import { durableActor } from "../src/actor-type.js";
-import { newClient } from "../src/client.js";
+import { Caller } from "../src/caller.js";
+import { newClient, settingsOf } from "../src/client.js";
 import { RetryLaterError, TroupeError } from "../src/errors.js";
 import { InvocationResultSchema, InvocationSchema } from "../src/gen/troupe/actor/v1/host_pb.js";
 import { Run } from "../src/invocation.js";
@@ -38,6 +39,7 @@ mock.method(performance, "now", () => 0);
 
 async function run(invocation: MessageInitShape<typeof InvocationSchema>, of = type) {
   const host = {
+    caller: new Caller([new FakeNode()], settingsOf({})),
     clientFor: () => newClient([new FakeNode()]),
     log: (_: string, error: unknown) => logged.push(error),
     acceptsRequests: true,

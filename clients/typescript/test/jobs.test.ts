@@ -32,6 +32,28 @@ test("a wait ends at its timeout or signal, and keeps its node", async (t) => {
   assert.equal(sockets.length, 1);
 });
 
+test("a run's result waits for commits, and polls a node that ignores that or has too many waits", async (t) => {
+  const run = (version: string, fields: string) => ({ version, state: { json: `{"workflow":1,${fields}}` } });
+  const running = run("3", '"status":"running"');
+  const answers = [running, running, 8, running, run("4", '"status":"completed","result":7')];
+  const { client, socket } = connectTo(t, [answering(...answers)]);
+  const startedAt = performance.now();
+  assert.equal(await client.workflow("order", "1").result({ timeoutMs: Infinity }), 7);
+  assert.ok(performance.now() - startedAt > 150);
+  assert.deepEqual(socket(0).frames.at(-1)?.message, { actor: "order:1", wait_ms: 20_000, after_version: "3" });
+});
+
+test("a feed names its target, shows in the topic's description, and explains an older node", async (t) => {
+  const consumers = [{ name: "a", feed: { actor_type: "job", method: "end" } }, { name: "b" }];
+  const { client, socket } = connectTo(t, [answering({ created: true }, { consumers }, 12, { cluster_version: 14 })]);
+  const topic = client.topic("t");
+  assert.equal(await topic.feed("a", { to: job, method: "end" }), true);
+  assert.deepEqual(socket(0).frames.at(-1)?.message, { topic: "t", consumer: "a", actor_type: "job", method: "end" });
+  const feeds = (await topic.describe()).consumers.map(({ feed }) => feed);
+  assert.deepEqual(feeds, [{ to: "job", method: "end", paused: "" }, undefined]);
+  await assert.rejects(topic.feed("a", { to: job, method: "end" }), { message: /a feed needs cluster version 15/ });
+});
+
 test("a value that the node cannot show differs from none", async (t) => {
   const hidden = { size_bytes: 2 };
   const dead_letters = [{ message: hidden }, { message: { json: "{" } }, { message: {} }];
@@ -66,7 +88,7 @@ test("an older node and the in-process kit each give their remedy", async (t) =>
 
   const kit = await startInProcess([job]);
   t.after(() => kit.close());
-  await assert.rejects(kit.client.managedActor(job, "1").status(), { code: "UNIMPLEMENTED", message: /startWithNode/ });
+  await assert.rejects(kit.client.managedActor(job, "1").delete(), { code: "UNIMPLEMENTED", message: /startWithNode/ });
   await assert.rejects(kit.client.replayDeadLetters(job), { code: "UNIMPLEMENTED", message: /startWithNode/ });
 });
 

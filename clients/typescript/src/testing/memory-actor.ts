@@ -58,6 +58,8 @@ export class MemoryActor {
   /** The first may be running. */
   readonly asks = new Map<Ask, { afterInbox: number }>();
   busy = false;
+  /** These are called after each commit, and when the actor stops being busy. */
+  readonly observers = new Set<() => void>();
   private readonly receipts = new Map<string, { call: string; answer: Answer; expiresMs: number }>();
   /** Its requests that have a timeout, and no outcome yet. */
   private readonly pending = new Map<Deadline, InvocationResult_Send>();
@@ -73,6 +75,12 @@ export class MemoryActor {
 
   get type(): HostRequest_Type {
     return typeOf(this.name, this.node.declarations);
+  }
+
+  /** Why no worker can run it, or empty. */
+  get suspension(): string {
+    const { suspended } = this;
+    return suspended && suspended.worker === this.node.workerOf(this.type.name, false) ? suspended.failure.text : "";
   }
 
   /** When the clock next makes something happen. */
@@ -129,6 +137,7 @@ export class MemoryActor {
       else ask.answer(refusal ?? new CallFailure("HOST_UNAVAILABLE", `no live node hosts the type of ${this.name}`));
     }
     this.busy = false;
+    for (const notify of this.observers) notify();
   }
 
   private async runAsk(worker: MemoryWorker, ask: Ask): Promise<void> {
@@ -150,7 +159,10 @@ export class MemoryActor {
 
   private async runQueued(worker: MemoryWorker, message: Queued): Promise<void> {
     const messageId = messageIdOf(this.name, `${this.node.token}-${message.id}`);
-    const attempt = await this.attempt(worker, { ...message, messageId }, this.inbox.status.failures + 1);
+    const { failures, booking } = this.inbox.status;
+    // Only a durable inbox keeps a message for later.
+    const queued = { ...message, messageId, ...(this.type.durable && { booking }) };
+    const attempt = await this.attempt(worker, queued, failures + 1);
     if (!attempt) return;
     const { answer, hints = {}, turn } = attempt;
     const { durable, retry } = this.type;
@@ -168,7 +180,7 @@ export class MemoryActor {
   /** Runs a turn, and commits it. Gives undefined if the message must wait for another worker. */
   private async attempt(
     worker: MemoryWorker,
-    message: Message & Partial<Ask>,
+    message: Message & Partial<Ask> & { booking?: Uint8Array },
     attempt = 1,
   ): Promise<Attempt | undefined> {
     const { name, type, node } = this;
@@ -238,6 +250,7 @@ export class MemoryActor {
       this.schemaVersion = turn.deletesState ? 0 : this.type.schemaVersion || 1;
     }
     this.version++;
+    for (const notify of this.observers) notify();
     // A reminder that is due already precedes what the turn sends to its own actor.
     this.fireReminders();
   }

@@ -30,7 +30,7 @@ export type Queued = Message & { sequence: number; id: number };
 
 /** What a worker has said about retrying a failed turn. */
 export type RetryHints = Partial<
-  Pick<InvocationResult_Turn, "retryAfterMs" | "noRetry" | "undecodable" | "invalidResult">
+  Pick<InvocationResult_Turn, "retryAfterMs" | "booking" | "noRetry" | "undecodable" | "invalidResult">
 >;
 
 const MAX_STALLS = 600;
@@ -39,7 +39,15 @@ const MIN_DEFERRAL_MS = 100;
 const WAIT_FOR_HANDLER_MS = 3_600_000;
 const DEAD_LETTERS_FULL_PAUSE_MS = 30_000;
 
-const fresh = () => ({ failures: 0, stalls: 0, sinceMs: NaN, retryMs: -Infinity, error: "", lacksHandler: false });
+const fresh = () => ({
+  failures: 0,
+  stalls: 0,
+  sinceMs: NaN,
+  retryMs: -Infinity,
+  error: "",
+  lacksHandler: false,
+  booking: new Uint8Array() as Uint8Array,
+});
 
 /** The queued messages of an actor, and what becomes of those that fail. See durable/actors/activation/inbox.cc. */
 export class Inbox {
@@ -75,16 +83,18 @@ export class Inbox {
   onFailure(
     message: Queued,
     failure: CallFailure,
-    { retryAfterMs = 0, noRetry = false, undecodable = false, invalidResult = false }: RetryHints,
+    { retryAfterMs = 0, booking, noRetry = false, undecodable = false, invalidResult = false }: RetryHints,
     policy: RetryPolicy | undefined,
     nowMs: number,
   ) {
     const { status } = this;
     status.error = failure.text;
+    status.booking = booking ?? new Uint8Array();
     let pauseMs: number | undefined;
     if (retryAfterMs > 0) {
       status.sinceMs = NaN;
-      pauseMs = Math.max(retryAfterMs, MIN_DEFERRAL_MS);
+      // A short wait for a rate limit stands for the sleep that a handler would take on a node.
+      pauseMs = booking?.length ? retryAfterMs : Math.max(retryAfterMs, MIN_DEFERRAL_MS);
     } else if (failure.why === "UNKNOWN_ACTOR") {
       if (++status.stalls < MAX_STALLS) pauseMs = STALL_PAUSE_MS;
     } else if (failure.why === "UNKNOWN_MESSAGE" && !message.replyMethod) {

@@ -5,7 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import { type DescMessage, type DescMethod, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
 import type { MessageShape } from "@bufbuild/protobuf";
 
-import { JOBS_VERSION } from "../cluster-version.js";
+import { FLOW_VERSION } from "../cluster-version.js";
 import { ActorService, type Call } from "../gen/troupe/actor/v1/actor_pb.js";
 import { type HostRequest_Type, HostService, type InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
 import { VirtualActorService } from "../gen/troupe/actor/v1/virtual_pb.js";
@@ -17,6 +17,8 @@ import { type Backend, sentBy, type SentMessage } from "./backend.js";
 import { CallFailure } from "./call-failure.js";
 import { type Answer, type Ask, MemoryActor, type Surroundings } from "./memory-actor.js";
 import type { Message } from "./memory-inbox.js";
+import { MemoryLimiters } from "./memory-limiters.js";
+import { awaitStatus, deadLettersOf } from "./memory-status.js";
 import { MemoryWorker } from "./memory-worker.js";
 import { bytesOf, checkDeclarations, checkLimit, digest, LIMITS, messageIdOf } from "./node-rules.js";
 import { methodOf, typeOf, unknownType } from "./node-rules.js";
@@ -54,6 +56,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
   readonly declarations = new Map<string, HostRequest_Type>();
   private readonly actors = new Map<string, MemoryActor>();
   private readonly workers = new Map<string, MemoryWorker>();
+  private readonly limiters = new MemoryLimiters();
 
   private readonly routes = new Map([
     route(ActorService.method.ask, async (call, options) => {
@@ -74,15 +77,14 @@ export class MemoryNode implements Backend, Transport, Surroundings {
         })),
       };
     }),
-    route(KvService.method.getLimits, () => ({ clusterVersion: JOBS_VERSION })),
+    route(VirtualActorService.method.getActorStatus, (request, { signal }) =>
+      awaitStatus(this.actor(request.actor), request, signal),
+    ),
+    route(VirtualActorService.method.throttle, (request) => this.limiters.throttle(request, this.nowMs)),
+    route(KvService.method.getLimits, () => ({ clusterVersion: FLOW_VERSION })),
     route(VirtualActorService.method.listDeadLetters, ({ actor, type }) => {
       if (type !== "") throw unsupported(VirtualActorService.method.listDeadLetters, " for a type");
-      const deadLetters = this.actor(actor).inbox.deadLetters.map((letter) => {
-        const { method, json, sender, reminder, error } = letter;
-        const numbers = { number: BigInt(letter.sequence), failedMs: BigInt(letter.failedMs) };
-        return { actor, message: { type: method, json }, sender, reminder, error, ...numbers };
-      });
-      return { deadLetters };
+      return { deadLetters: deadLettersOf(this.actor(actor)) };
     }),
     route(VirtualActorService.method.replayDeadLetters, ({ actor, type }) => {
       if (type !== "") throw unsupported(VirtualActorService.method.replayDeadLetters, " for a type");

@@ -1,0 +1,325 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { test, type TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
+
+import { type ActorType, DoNotRetryError, type Flow, RetryLaterError, steps, TroupeError } from "../src/index.js";
+import { UnknownOutcomeError, workflow, WorkflowCancelledError } from "../src/index.js";
+import { startInProcess } from "../src/testing/index.js";
+
+const DAY = 86_400_000;
+
+type Body = (flow: Flow, input: unknown) => Promise<unknown>;
+
+const effects: string[] = [];
+
+const shop = steps({
+  name: "shop",
+  methods: {
+    act(_context, tag: string) {
+      effects.push(tag);
+      return tag;
+    },
+    /** Finishes once the clock has reached this time. */
+    slow(context, untilMs: number) {
+      if (context.timeMs < untilMs) throw new RetryLaterError(untilMs - context.timeMs);
+      return untilMs;
+    },
+    text: (_context, size: number) => "x".repeat(size),
+    length: (_context, text: string) => text.length,
+    list: () => [1],
+    refuse() {
+      throw new DoNotRetryError("refused", "NOT_FOUND");
+    },
+  },
+});
+
+const typesOf = (run: Body): ActorType[] => [shop, workflow({ name: "w", run })];
+
+async function host(t: TestContext, body: Body) {
+  effects.length = 0;
+  const kit = await startInProcess(typesOf(body), { startMs: 0, log: () => undefined });
+  t.after(() => kit.close());
+  const run = kit.client.workflow("w", "1");
+  const status = () => kit.settle().then(() => run.status());
+  return { kit, run, status };
+}
+
+async function start(t: TestContext, body: Body, input?: unknown) {
+  const hosted = await host(t, body);
+  await hosted.run.start(input);
+  await hosted.kit.settle();
+  return hosted;
+}
+
+test("a run with a signal and a sleep of days stores the shared format, and is deleted after 30 days", async (t) => {
+  const body: Body = async (flow) => {
+    await flow.call(shop, "act", "a");
+    const value = await flow.signal("go", { timeoutMs: DAY });
+    await flow.sleep(3 * DAY);
+    return [value, flow.timeMs, flow.id];
+  };
+  const { kit, run, status } = await start(t, body, { n: 1 });
+  assert.deepEqual((await status()).waitingFor, [{ kind: "signal", name: "go", untilMs: DAY }]);
+  await assert.rejects(run.result({ timeoutMs: 20 }), { code: "DEADLINE_EXCEEDED" });
+  const result = run.result();
+  await run.signal("go", 7);
+  await kit.advance(3 * DAY);
+  assert.deepEqual(await result, [7, 3 * DAY, "1"]);
+  assert.deepEqual(await kit.state("w:1"), {
+    workflow: 1,
+    status: "completed",
+    input: { n: 1 },
+    started_ms: 0,
+    ended_ms: 3 * DAY,
+    epoch: 0,
+    log: [
+      { kind: "call", name: "shop.act", done_ms: 0, result: "a" },
+      { kind: "signal", name: "go", until_ms: DAY, done_ms: 0, result: 7 },
+      { kind: "sleep", until_ms: 3 * DAY, done_ms: 3 * DAY },
+    ],
+    signals: [],
+    result: [7, 3 * DAY, "1"],
+  });
+  assert.deepEqual(effects, ["a"]);
+  assert.equal(await kit.state("shop:w:1/0.0.0"), undefined);
+  assert.deepEqual(await kit.reminders("w:1"), [{ name: "expire", method: "expire", dueMs: 33 * DAY }]);
+  await kit.advance(30 * DAY);
+  await assert.rejects(run.result(), { code: "NOT_FOUND" });
+});
+
+test("steps, inputs and results are typed", async (t) => {
+  const typed = workflow({
+    name: "typed",
+    async run(flow, size: number) {
+      // @ts-expect-error The step takes a number.
+      if (size < 0) await flow.call(shop, "text", "1");
+      // @ts-expect-error There is no such step.
+      if (size < 0) await flow.call(shop, "missing");
+      return (await flow.call(shop, "text", size)).toUpperCase();
+    },
+  });
+  const kit = await startInProcess([shop, typed], { log: () => undefined });
+  t.after(() => kit.close());
+  const run = kit.client.workflow(typed, "1");
+  await run.start(2);
+  // @ts-expect-error The input is a number.
+  await assert.rejects(run.start("2"), { code: "ALREADY_EXISTS" });
+  assert.equal((await run.result()).concat("!"), "XX!");
+});
+
+test("early signals are kept in order, a wait times out, and signals of no run expire", async (t) => {
+  const { kit, run, status } = await host(t, async (flow) => {
+    const next = () => flow.signal("s", { timeoutMs: 40 * DAY });
+    return [await next(), await next(), (await next()) === undefined];
+  });
+  for (const value of [1, null]) await run.signal("s", value);
+  await kit.client.workflow("w", "never").signal("s");
+  assert.equal((await status()).status, "pending");
+  await run.start();
+  await kit.advance(40 * DAY);
+  assert.deepEqual(await run.result(), [1, null, true]);
+  assert.equal(await kit.state("w:never"), undefined);
+});
+
+test("a signal that came in time wins, although a worker returns only after the timeout", async (t) => {
+  const body: Body = (flow) => flow.signal("s", { timeoutMs: 1000 });
+  const { kit, run } = await start(t, body);
+  await kit.deploy([]);
+  await run.signal("s", "in time");
+  await kit.advance(DAY);
+  await kit.deploy(typesOf(body));
+  assert.equal(await run.result(), "in time");
+});
+
+test("a restart empties the log, keeps signals, drops old outcomes, and remembers the first input", async (t) => {
+  const body: Body = async (flow, input) => {
+    if (input === "again") return [flow.timeMs, await flow.call(shop, "slow", 5000), await flow.signal("s")];
+    void flow.call(shop, "slow", 2000);
+    await flow.sleep(1000);
+    return flow.restart("again");
+  };
+  const { kit, run, status } = await start(t, body, { a: 1, b: [2] });
+  await run.signal("s", "kept");
+  await kit.advance(5000);
+  assert.deepEqual(await run.result(), [1000, 5000, "kept"]);
+  assert.equal((await status()).log.length, 2);
+  await run.start({ b: [2], a: 1 });
+  await assert.rejects(run.start("again"), { code: "ALREADY_EXISTS" });
+});
+
+test("concurrent branches replay alike, in whatever order their steps finish", async (t) => {
+  const { kit, run } = await start(t, (flow) =>
+    Promise.all([3000, 1000, 2000].map(async (ms) => flow.call(shop, "act", `${await flow.call(shop, "slow", ms)}`))),
+  );
+  await kit.advance(3000);
+  assert.deepEqual(await run.result(), ["3000", "1000", "2000"]);
+  assert.equal(effects.length, 3);
+});
+
+test("the function cannot change the stored input or results", async (t) => {
+  const body: Body = async (flow, input) => {
+    const lists = [input as number[], await flow.call(shop, "list")];
+    for (const list of lists) list.push(2);
+    await flow.call(shop, "act", "a");
+    return lists;
+  };
+  const { run } = await start(t, body, [0]);
+  assert.equal(JSON.stringify(await run.result()), "[[0,2],[1,2]]");
+});
+
+test("a failed step can be compensated, and finally runs only when the function ends", async (t) => {
+  const { run, status } = await start(t, async (flow) => {
+    try {
+      await flow.call(shop, "act", "charge");
+      await flow.call(shop, "refuse");
+    } finally {
+      await flow.call(shop, "act", "refund");
+    }
+  });
+  await assert.rejects(run.result(), { code: "NOT_FOUND", message: "refused" });
+  assert.equal((await status()).status, "failed");
+  assert.deepEqual(effects, ["charge", "refund"]);
+});
+
+const bugs: [string, Body, RegExp][] = [
+  ["an exception", () => Promise.reject(new TypeError("bug")), /bug/],
+  ["a group of errors", () => Promise.reject(new AggregateError([new DoNotRetryError("bug")])), /bug/],
+  ["an unknown outcome", () => Promise.reject(new UnknownOutcomeError(new TroupeError("UNKNOWN", "lost"))), /lost/],
+  ["a foreign await", () => setImmediate(), /awaits something that is not a handle/],
+  ["an invalid duration", (flow) => flow.sleep(NaN), /duration of a sleep/],
+  ["an argument that is no JSON", (flow) => flow.call("shop", "act", NaN), /argument of the step "shop.act"/],
+  ["a result that is no JSON", () => Promise.resolve(new Set()), /result has the type Set/],
+];
+
+for (const [name, bug, message] of bugs) {
+  test(`after ${name}, in the first turn or a later one, a run waits for a fix`, async (t) => {
+    const withEnd = (end: Body) => async (flow: Flow, input: unknown) => {
+      await flow.signal("early");
+      if (input === "later") await flow.call(shop, "act", "a");
+      return end(flow, input);
+    };
+    const { kit } = await host(t, withEnd(bug));
+    const runs = ["first", "later"].map((input) => ({ input, run: kit.client.workflow("w", input) }));
+    for (const { input, run } of runs) await run.signal("early").then(() => run.start(input));
+    await kit.advance(600_000);
+    for (const { run } of runs) assert.match((await run.status()).lastError, message);
+    await kit.deploy(typesOf(withEnd(() => Promise.resolve("fixed"))));
+    await kit.advance(60_000);
+    for (const { run } of runs) assert.deepEqual([await run.result(), (await run.status()).lastError], ["fixed", ""]);
+    assert.deepEqual(effects, ["a"]);
+  });
+}
+
+test("changed code suspends a run and loses nothing, unless flow.changed guards the change", async (t) => {
+  const { kit, run, status } = await start(t, (flow) => flow.signal("s"));
+  await kit.deploy(typesOf((flow) => flow.call(shop, "act", "new").catch(() => "caught")));
+  await run.signal("s", "value");
+  assert.match((await status()).lastError, /entry 0 is the signal "s", but .* the step "shop.act"/);
+  await kit.deploy(typesOf(() => Promise.resolve()));
+  assert.match((await status()).lastError, /the signal "s", but the code ends/);
+  await kit.deploy(typesOf((flow) => (flow.changed("x") ? flow.call(shop, "act", "new") : flow.signal("s"))));
+  assert.equal(await run.result(), "value");
+  const fresh = kit.client.workflow("w", "2");
+  await fresh.start();
+  assert.equal(await fresh.result(), "new");
+});
+
+test("a cancellation ends all waits, once, and a function that lets it pass is cancelled", async (t) => {
+  const { kit, run, status } = await start(t, async (flow) => {
+    try {
+      await Promise.all([flow.sleep(DAY), flow.signal("s")]);
+    } finally {
+      await flow.sleep(1000);
+      await flow.call(shop, "act", "refund");
+    }
+  });
+  await run.cancel();
+  await run.cancel();
+  await kit.advance(1000);
+  await assert.rejects(run.result(), { code: "CANCELLED" });
+  assert.equal((await status()).status, "cancelled");
+  assert.deepEqual(effects, ["refund"]);
+});
+
+test("a step in flight ends before the cancellation, which stops the next calls", async (t) => {
+  const { kit, run } = await start(t, async (flow) => {
+    const first = await flow.call(shop, "slow", 1000);
+    try {
+      return await Promise.all(["a", "b"].map((tag) => flow.call(shop, "act", tag)));
+    } catch (error) {
+      return [first, error instanceof WorkflowCancelledError, await flow.call(shop, "act", "refund")];
+    }
+  });
+  await run.cancel();
+  await kit.advance(1000);
+  assert.deepEqual(await run.result(), [1000, true, "refund"]);
+  assert.deepEqual(effects, ["refund"]);
+});
+
+test("a result or signal that would overfill the state is refused, and there is space to compensate", async (t) => {
+  const { kit, run, status } = await start(t, async (flow) => {
+    try {
+      for (;;) await flow.call(shop, "text", 200_000);
+    } finally {
+      await flow.call(shop, "act", await flow.signal<string>("s"));
+    }
+  });
+  assert.equal((await status()).log.length, 5);
+  await run.signal("s", "x".repeat(200_000));
+  await run.signal("s", "refund");
+  await assert.rejects(run.result(), { code: "OUT_OF_RANGE", message: /result of the step "shop.text"/ });
+  assert.match((await kit.deadLetters("w:1"))[0]?.error ?? "", /the signal "s" does not fit/);
+  assert.deepEqual(effects, ["refund"]);
+});
+
+test("an overlong argument, input or result gets an error that names it", async (t) => {
+  const large = "x".repeat(800_000);
+  const { kit, run, status } = await start(t, (flow) => flow.call(shop, "length", large).catch(() => large));
+  await assert.rejects(run.result(), { code: "OUT_OF_RANGE", message: /the result of w:1/ });
+  assert.match((await status()).log[0]?.error?.message ?? "", /argument of the step "shop.length" has 800002 bytes/);
+  assert.deepEqual(await kit.sent(), []);
+  await assert.rejects(kit.client.workflow("w", "2").start(large), { code: "OUT_OF_RANGE", message: /the input/ });
+});
+
+test("the entry after the 2,000th fails, and the function may restart", async (t) => {
+  const { run } = await start(t, async (flow, input) => {
+    if (input !== null) return input;
+    for (let i = 0; i < 2000; i++) flow.changed("x");
+    try {
+      return await flow.call(shop, "act", "a");
+    } catch (error) {
+      return flow.restart(String(error));
+    }
+  });
+  assert.match(String(await run.result()), /the step "shop.act" would exceed the log's limit of 2000/);
+});
+
+test("steps beyond one turn's count or bytes are sent later, even if the function has returned", async (t) => {
+  const { kit, run } = await start(t, async (flow) => {
+    const large = [0, 1, 2, 3].map(() => flow.call(shop, "length", "x".repeat(300_000)));
+    const lengths = await Promise.all(large);
+    for (let i = 0; i < 450; i++) void flow.call(shop, "act", `${i}`);
+    return lengths;
+  });
+  assert.deepEqual(await run.result(), [300_000, 300_000, 300_000, 300_000]);
+  assert.deepEqual([effects.length, new Set(effects).size], [450, 450]);
+  assert.deepEqual(await kit.deadLetters("w:1"), []);
+});
+
+test("the step of a run with a long ID has a hash in its own", async (t) => {
+  const { kit } = await host(t, (flow) => flow.call(shop, "act", "a"));
+  const id = "é".repeat(128);
+  await kit.client.workflow("w", id).start();
+  const hash = createHash("sha256").update(`w:${id}`).digest("hex").slice(0, 32);
+  assert.equal((await kit.sent())[0]?.to, `shop:${hash}/0.0.0`);
+  assert.equal(await kit.client.workflow("w", id).result(), "a");
+});
+
+test("a malformed signal becomes a dead letter, and does not hold up the run", async (t) => {
+  const { kit, run } = await start(t, (flow) => flow.signal("s"));
+  await kit.client.actor("w:1").tell("signal", "s");
+  await run.signal("s", 1);
+  assert.equal(await run.result(), 1);
+  assert.equal((await kit.deadLetters("w:1")).length, 1);
+});

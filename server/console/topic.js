@@ -1,5 +1,5 @@
-// One durable topic: its consumers and a page of its records, or a single `record`. The page begins at `from`, or shows
-// the newest records. It reads by sequence number and as no consumer, so it moves no cursor.
+// One durable topic: its consumers, feeds and a page of its records, or a single `record`. The page begins at `from`, or
+// shows the newest records. It reads by sequence number and as no consumer, so it moves no cursor.
 import {fromBase64} from './bytes.js';
 import {dataSection, pager} from './data_section.js';
 import {alarming, api, bytes, bytesInUnitsOf, counted, dateTime, figures, h, heading, href, link, mono, number, period,
@@ -48,6 +48,14 @@ function consumerTable(info, limit) {
   ];
   const slowest = info.consumers.sort(byCursor).slice(0, limit);
   return table(['Consumer', '#Next', '#Lag', '#Lost', '#Rewinds'], slowest.map(row));
+}
+
+// All feeds are shown, since a topic has at most 100.
+function feedTable(info) {
+  const row = ({name, feed}) => [mono(name), link('type', feed.actor_type), mono(feed.method),
+    feed.paused ? h('span', {class: 'warn'}, `paused: ${feed.paused}`) : 'running'];
+  const rows = info.consumers.filter(({feed}) => feed).map(row);
+  return rows.length > 0 && h('div', {id: 'feeds'}, h('h3', null, 'Feeds'), table(['Consumer', 'Actor type', 'Method', 'State'], rows));
 }
 
 // A response is limited in bytes, so a page of large records takes several.
@@ -138,7 +146,7 @@ export function topic(place, user, name, query) {
     });
     show(summary, figures(
       ['Records', number(storedFrom(info, 0))], ['Size', topicSize(info)], ['Retention', retention(info)]));
-    return {content: consumerTable(info, limit), more: info.consumers.length > limit};
+    return {content: [consumerTable(info, limit), feedTable(info)], more: info.consumers.length > limit};
   });
   const from = query.get('from');
   const records = dataSection('records', ['Records'], () => recordPage(name, from), sequenceForm(name, from));

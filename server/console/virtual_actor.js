@@ -1,4 +1,5 @@
-// One virtual actor: its state, dead letters, reminders, queues and events, and a form to call it.
+// One virtual actor: its state, dead letters, reminders, queues and events, and a form to call it. The run of a workflow
+// also gets the section of workflow_run.js.
 import {callForm} from './call_form.js';
 import {deadLetterActions, deadLetterTable, payload, shortName, undecoded} from './dead_letters.js';
 import {alarming, api, button, bytes, confirmed, dateTime, figures, h, heading, jsonBlock, link, number, period, quiet, show, span,
@@ -6,6 +7,7 @@ import {alarming, api, button, bytes, confirmed, dateTime, figures, h, heading, 
 import {PACE, STORED_PACE, poll} from './listing.js';
 import {canManage, canMonitor} from './session.js';
 import {readType} from './virtual.js';
+import {readRun, runView} from './workflow_run.js';
 
 // The events and dead letters that are shown at once.
 const ROWS = 20;
@@ -14,9 +16,9 @@ const ROWS = 20;
 async function readActor(actor, eventsFrom) {
   const described = await api('virtual/describe', {actor});
   const from = eventsFrom ?? Math.max(1, Number(described.journal?.last) - ROWS + 1);
-  const [events, letters] = await Promise.all([described.journal && api('virtual/events', {actor, from, page_size: ROWS}),
-    described.dead_letters > 0 && api('virtual/dead_letters', {actor, page_size: ROWS})]);
-  return {actor: described, events: events?.events ?? [], letters: letters?.dead_letters ?? []};
+  const [events, letters, run] = await Promise.all([described.journal && api('virtual/events', {actor, from, page_size: ROWS}),
+    described.dead_letters > 0 && api('virtual/dead_letters', {actor, page_size: ROWS}), readRun(described)]);
+  return {actor: described, events: events?.events ?? [], letters: letters?.dead_letters ?? [], run};
 }
 
 function summary(actor) {
@@ -96,13 +98,14 @@ export function virtualActor(place, user, name) {
   const skipped = statusLine('skipped');
   const replayed = statusLine('replayed');
   const remove = button('Delete…', {class: 'danger', id: 'delete', hidden: true});
-  const parts = {state: part('state', 'State'), letters: part('dead-letters', 'Dead letters', replayed),
+  const parts = {run: part('run', 'Workflow run'), state: part('state', 'State'), letters: part('dead-letters', 'Dead letters', replayed),
     reminders: part('reminders', 'Reminders'), queues: part('queues', 'Queues'), journal: part('journal', 'Events')};
 
   let eventsFrom = null;
-  const refresh = poll(place, PACE, () => readActor(name, eventsFrom), ({actor, events, letters}) => {
+  const refresh = poll(place, PACE, () => readActor(name, eventsFrom), ({actor, events, letters, run}) => {
     show(top, [summary(actor), heldUp(actor.inbox, manages)]);
     remove.hidden = !manages || Number(actor.version) === 0;
+    parts.run.draw(run && runView(run));
     parts.state.draw(state(actor));
     parts.letters.draw(letters.length === 0 ? replayed.textContent && quiet('No dead letters.') : [deadLetterTable(letters, manages, false),
       letters.length < actor.dead_letters && quiet(`The oldest ${letters.length} of ${number(actor.dead_letters)} are shown.`)]);
@@ -115,7 +118,7 @@ export function virtualActor(place, user, name) {
   const refreshMessages = poll(place, STORED_PACE, () => readType(type, user), (found) => form.offer(found?.messages ?? []));
   const title = heading(h('a', {href: '#virtual'}, 'Actors'), link('type', type), name);
   title.append(remove);
-  place.append(h('section', {id: 'summary'}, title, top, deleted, skipped), parts.letters.element,
+  place.append(h('section', {id: 'summary'}, title, top, deleted, skipped), parts.run.element, parts.letters.element,
     h('div', {class: 'columns'}, parts.state.element, form.element), parts.reminders.element, parts.queues.element, parts.journal.element);
 
   deadLetterActions(parts.letters.element, {actor: name}, replayed, refresh);

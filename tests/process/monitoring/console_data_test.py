@@ -1,4 +1,4 @@
-"""The console's pages for users' data, in Chromium: topics, state pools, keyspaces, and the URLs of keys and actors."""
+"""The console's pages for users' data, in Chromium: topics, workflows, state pools, keyspaces, and the pages' URLs."""
 
 import json
 import pathlib
@@ -7,6 +7,8 @@ import urllib.parse
 import claims
 import etcd_api
 import node
+import order_workflow
+import python_worker
 from browser_case import CONTRAST, POOR_CONTRASTS, BrowserCase, LoginCase
 from selenium.webdriver.common.keys import Keys
 from troupe.actor.v1 import actor_pb2
@@ -93,6 +95,17 @@ class TopicTest(DataCase):
         node.wait_until("the whole record is saved", lambda: saved.exists() and saved.read_bytes() == large)
         self.assert_no_complaints()
 
+    def test_a_feed_is_shown_with_its_target_and_why_it_is_paused(self):
+        self.create("log", [b'{"n": 1}'])
+        for consumer, actor_type in (MARKUP, "absent"), ("sum", "counter"):
+            feed = topics_pb2.CreateFeedRequest(topic="log", consumer=consumer, actor_type=actor_type, method="Add")
+            self.topics.CreateFeed(feed)
+        self.open("topic/log")
+        self.find("#feeds tr", MARKUP + " absent Add paused: ")
+        self.find("#feeds tr", "sum counter Add running")
+        self.check_appearance("feeds")
+        self.assert_no_complaints()
+
     def test_missing_records_are_explained(self):
         self.create("log", [], max_messages=5)
         self.open("topic/log")
@@ -115,6 +128,72 @@ class TopicTest(DataCase):
         self.assert_no_complaints()
         self.open("topic/typo")
         self.find("#records .bad", "typo")
+
+
+class WorkflowTest(DataCase):
+    STORE = """
+@worker.actor("store", state=0)
+class Store:
+    def put(self, ctx, state):
+        ctx.state = state
+"""
+
+    def setUp(self):
+        super().setUp()
+        self.worker = python_worker.start(self, self.n1, order_workflow.SOURCE + self.STORE)
+
+    def ask(self, actor, message, argument):
+        call = actor_pb2.Call(actor=actor, message=message, json=json.dumps(argument))
+        self.n1.actors.Ask(call, timeout=node.DEADLINE)
+
+    def test_a_run_shows_its_steps_its_wait_and_its_result(self):
+        order = {"cents": LARGEST, "note": MARKUP}
+        text = json.dumps(order, separators=(",", ":"), ensure_ascii=False)
+        self.ask("order:17", "start", {"input": order})
+        self.ask("order:17", "signal", {"name": MARKUP, "value": MARKUP})
+        self.open("actor/order:17")
+        self.find("#run-waits li", "The signal approve until")
+        self.await_texts("#run-log [data-label=State]", "done", "waiting")
+        self.await_texts("#run-log [data-label=Result]", text, "")
+        self.await_texts("#run-signals td", MARKUP, f'"{MARKUP}"')
+        self.check_appearance("workflow")
+        self.ask("order:17", "signal", {"name": "approve", "value": "yes"})
+        self.await_texts("#run-result", f'[{text},"yes"]')
+        self.assertEqual(self.texts("#run-waits"), ())
+        self.assert_no_complaints()
+
+    def test_a_sleeping_run_is_cancelled(self):
+        self.ask("order:17", "signal", {"name": "approve", "value": "later"})
+        self.open("actor/order:17")
+        self.find("#run-waits li", "Its start")
+        self.ask("order:17", "start", {"input": {}})
+        self.find("#run-waits li", "A sleep until")
+        self.ask("order:17", "cancel", None)
+        self.find("#run-error", "CANCELLED")
+        self.await_texts("#run-log [data-label=State]", "done", "done", "cancelled")
+
+    def test_a_retrying_step_and_a_missing_worker_are_shown(self):
+        # The ID of the first run's step is hashed.
+        for run in "order:" + "x" * 250, "order:17":
+            self.ask(run, "start", {"input": {"outage": MARKUP}})
+            self.open("actor/" + run)
+            self.find("#actor h2", run)
+            self.assertRegex(self.find("#run-waits li", MARKUP).text, r"^The step shop.charge. Attempt \d+, last error")
+        self.check_appearance("workflow-retry")
+        self.worker.terminate()
+        self.find("#run-waits li", "A worker. None hosts this workflow.")
+        self.find("#run-waits a", "shop.charge").click()
+        self.find("#held-up", MARKUP)
+
+    def test_any_other_state_is_shown_only_as_json(self):
+        run = {"workflow": 1, "status": "running"}
+        flaws = [{"workflow": 2}, {"status": 5}, {"log": 7}, {"log": [None]}, {"signals": [{}]}]
+        for i, flaw in enumerate(flaws):
+            self.ask(f"store:{i}", "put", {**run, **flaw, "case": i})
+            self.open(f"actor/store:{i}")
+            self.find("#state", f'"case": {i}')
+            self.assertEqual(self.texts("#run:not([hidden])"), ())
+        self.assert_no_complaints()
 
 
 class StatePoolTest(DataCase):

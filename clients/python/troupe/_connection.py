@@ -21,6 +21,7 @@ from ._relay import RelayedChannel
 from ._retry import Failure, RequestIds, Retry, classify, final_error, pauses
 from ._tracing import trace, with_traceparent
 from ._watchdog import Watchdog
+from ._workflow_guard import check_outside_workflow
 from .errors import (
     ClosedError,
     Code,
@@ -210,6 +211,7 @@ class Connection:
         return task
 
     def check_open(self) -> None:
+        check_outside_workflow()
         if self._closed:
             raise ClosedError("the client is closed")
         loop = asyncio.get_running_loop()

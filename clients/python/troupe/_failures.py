@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 
+from ._actor_types import UnreadableStateError
 from .errors import DoNotRetryError, RetryLaterError, TroupeError
 
 # Bounds the recursion through causes and groups.
@@ -55,6 +56,8 @@ def _text_of(error: BaseException, seen: set[int]) -> str:
         text = f"{error.message}: [{'; '.join(filter(None, members))}]"
     elif isinstance(error, TroupeError):
         text = _message_of(error) or error.code.name
+    elif isinstance(error, UnreadableStateError):
+        text = _message_of(error)
     else:
         text = f"{type(error).__name__}: {_message_of(error)}"
 

@@ -5,7 +5,6 @@ one yields to `Replay.run`, which ends the coroutine. _workflow_actor.py makes a
 """
 
 import contextlib
-import contextvars
 import dataclasses
 import datetime
 import math
@@ -17,6 +16,7 @@ from ._encoding import BadValueError, Duration, to_seconds, to_text, to_time
 from ._failures import as_exception
 from ._shapes import ANY, Shape, shape_of
 from ._steps import Step
+from ._workflow_guard import running_workflow
 from ._workflow_state import (
     LATEST_MS,
     Entry,
@@ -39,8 +39,6 @@ _MAX_ENTRIES = 2000
 _MAX_ARGUMENT_BYTES = 512 << 10
 # Each `await` in a `finally` block is ended by a further exception. This bounds a loop that catches them all.
 _MAX_UNWINDS = 1000
-
-in_workflow = contextvars.ContextVar("troupe.in_workflow", default=False)
 
 
 class _Unwind(BaseException):
@@ -70,7 +68,7 @@ class Handle(Generic[R]):
         self._replay, self._index, self._shape = replay, index, shape
 
     def __await__(self) -> Generator[Any, None, R]:
-        if not in_workflow.get():
+        if self._replay.ended:
             raise RuntimeError("only a workflow's own function can await a handle; await each handle in turn")
         if self._index is None or not self._replay.can_pass(self._index):
             yield self
@@ -158,17 +156,16 @@ class Replay:
         self._awaited: set[int] = set()
         # Once this is set, the function is being unwound, and its calls do nothing.
         self._closed = False
+        # Only a task that the function has left behind can await a handle after this.
+        self.ended = False
         # Fails the turn. The function does not get it, since it would compensate for a bug that a deployment can fix.
         self._fault: Exception | None = None
 
     def run(self, start: Callable[[], Coroutine[Any, Any, Any]]) -> Ending:
         """Raises UnreadableStateError if the function does not fit the log, and another exception for a bug."""
-        token = in_workflow.set(True)
-        try:
+        with running_workflow():
             ending = self._advance(start())
-        finally:
-            self._closed = True
-            in_workflow.reset(token)
+        self._closed = self.ended = True
         if self._fault:
             raise self._fault
         if self._position < len(self._log):
@@ -318,9 +315,10 @@ class Replay:
         return index
 
     def _mismatch(self, instead: str) -> UnreadableStateError:
+        # A node shows only the start of this text, so the entry comes first.
         return UnreadableStateError(
-            f"the workflow is nondeterministic, or its code has changed: entry {self._position} of the log is "
-            f"{label_of(self._log[self._position])}, but the function {instead} there; guard changes with flow.changed"
+            f"the log has {label_of(self._log[self._position])} as entry {self._position}, but the function {instead}: "
+            "the workflow is nondeterministic, or its code has changed without flow.changed"
         )
 
     def _cancellation_is_due(self) -> bool:

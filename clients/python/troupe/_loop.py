@@ -10,9 +10,9 @@ import time
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
-from ._flow import in_workflow
 from ._fork import keep_forever, on_fork
 from ._streams import log
+from ._workflow_guard import check_outside_workflow
 from .errors import ClosedError, DeadlineExceededError, TroupeError, UnknownOutcomeError
 
 R = TypeVar("R")
@@ -94,9 +94,7 @@ on_fork(_forget_parent)
 
 
 def check_thread() -> None:
-    if in_workflow.get():
-        # The call's effect would be repeated at each turn, and its error would end the run.
-        raise RuntimeError("a workflow's function cannot use a Client; move the call into a step")
+    check_outside_workflow()
     if _shared and threading.current_thread() is _shared.thread:
         raise RuntimeError("an async handler cannot use the blocking Client; use a plain function or `client.aio`")
 

@@ -38,6 +38,7 @@ _MAX_TURN_BYTES = 512 << 10
 # What a request takes besides its argument, at most: the target, the two methods and the context.
 _REQUEST_OVERHEAD = 640
 _MAX_ID_BYTES = 256
+_SHORT_ERROR_CHARACTERS = 60
 _UNLIMITED_ATTEMPTS = 2**32 - 1
 # As a time at which to wake: as soon as possible.
 _AT_ONCE = 0
@@ -142,6 +143,9 @@ class Workflow:
         what = f"the result of {label_of(entry)}"
         if "error" in outcome:
             entry["error"] = outcome["error"]
+            # An error is always recorded, so the errors of many steps must not use up the remaining space.
+            if size_of(state) > MAX_DATA_BYTES:
+                entry["error"]["message"] = entry["error"]["message"][:_SHORT_ERROR_CHARACTERS]
         else:
             try:
                 entry["result"] = to_stored(outcome.get("reply"), what)

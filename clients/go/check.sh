@@ -37,11 +37,11 @@ git -C "$repository" add .
 git -C "$repository" -c user.name=check -c user.email=check@troupe.invalid -c commit.gpgsign=false \
   commit --quiet --message='The Go SDK'
 
-mkdir -p "$target/user/"{example,tally}
+mkdir -p "$target/user/"{example,tally,shop}
 cp -R conformance "$target/user/driver"
 awk '/^```go$/ { inside = 1; next } inside && /^```$/ { exit } inside' README.md >"$target/user/example/main.go"
-# The guide's actor, and its test.
-awk -v stem="$target/user/tally/tally" '/^package tally$/ { file = stem (++files == 1 ? ".go" : "_test.go") }
+# The guide's actor and workflow, each with its test.
+awk -v user="$target/user" '/^package (tally|shop)$/ { file = user "/" $2 "/" $2 (++files[$2] == 1 ? ".go" : "_test.go") }
   /^```$/ { file = "" } file { print >file }' README.md
 cd "$target/user"
 export GOWORK=off
@@ -60,5 +60,6 @@ guide 2 | bash -eu
 grep -q '=> git.example.com/troupe.git/clients/go v' go.mod
 go build -o "$target/" ./driver ./example
 test -s tally/tally_test.go
-go test ./tally
+test -s shop/shop_test.go
+go test ./tally ./shop
 echo '{"lacks": ["await_check", "unary_fallback"]}' >"$target/driver.json"

@@ -1,4 +1,5 @@
 // Package troupe is the Go client for Troupe: keys, watches, transactions, locks, actors, topics and pools.
+// The package workflow adds workflows.
 //
 // Calls fail over between endpoints, and writes are retried under a request ID, so that they take effect once. If that
 // cannot be confirmed in time, the error matches [ErrUnknownOutcome].

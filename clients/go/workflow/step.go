@@ -43,7 +43,7 @@ func (s Step[Arg, Result]) Name() string { return s.group + "." + s.name }
 // The handler may run again after a failure. The workflow gets its error once the group's retry policy is used up, or at
 // once if the error comes from troupe.DoNotRetry or has a code that no retry can change, such as codes.NotFound.
 func (s Step[Arg, Result]) Handle(steps *Steps, handler func(ctx context.Context, turn *StepTurn, arg Arg) (Result, error)) {
-	troupe.NewMethod[troupe.None, Arg, json.RawMessage](s.group, s.name).Handle(steps,
+	troupe.NewMethod[troupe.None, Arg, json.RawMessage](s.group, s.name, troupe.Internal).Handle(steps,
 		func(ctx context.Context, turn *StepTurn, arg Arg) (json.RawMessage, error) {
 			result, err := handler(ctx, turn, arg)
 			if err != nil {
@@ -57,6 +57,7 @@ func (s Step[Arg, Result]) Handle(steps *Steps, handler func(ctx context.Context
 			if len(text) > maxPayloadBytes {
 				return nil, troupe.DoNotRetry(troupe.Errorf(codes.OutOfRange, "%s", tooLong("result", s.Name(), text)))
 			}
+			turn.Passivate() // The actor gets no further message, so it need not stay in memory.
 			return text, nil
 		})
 }

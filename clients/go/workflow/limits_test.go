@@ -1,0 +1,103 @@
+package workflow_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+
+	"troupe.invalid/troupe.git/clients/go/workflow"
+)
+
+func TestFullStateLeavesSpaceToCompensate(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		for {
+			if _, err := fill.Call(flow, 200_000); err != nil {
+				_, undoErr := echo.Call(flow, "undo")
+				return "", errors.Join(err, undoErr)
+			}
+		}
+	})
+	f.expectFailure(codes.OutOfRange, `the result of the step "shop.fill"`)
+	log := f.status().Log
+	f.equal([]any{len(log), string(log[4].Result)}, []any{5, `"undo"`})
+}
+
+func TestSignalsThatCannotBeStoredAreDeadLetters(t *testing.T) {
+	f := started(t, awaitApproval)
+	for range 3 {
+		f.equal(f.run.Signal(t.Context(), "large", strings.Repeat("x", 300_000)), nil)
+	}
+	deep := json.RawMessage(strings.Repeat("[", 511) + strings.Repeat("]", 511))
+	f.equal(f.Client().Tell(t.Context(), "order:1", "signal", map[string]any{"name": "deep", "value": deep}), nil)
+	f.signal("small")
+	f.expectResult("small")
+	letters := f.DeadLetters("order:1")
+	f.equal(len(letters), 2)
+	f.equal([]bool{strings.Contains(letters[0].Error, `"large"`), strings.Contains(letters[1].Error, `"deep"`)},
+		[]bool{true, true})
+}
+
+func TestOverlongValuesAreNamed(t *testing.T) {
+	long := strings.Repeat("x", 800_000)
+	for text, function := range map[string]function{
+		`the argument of the step "shop.echo"`: func(flow *workflow.Flow, _ string) (string, error) {
+			return echo.Call(flow, long)
+		},
+		`the result of the step "shop.fill"`: func(flow *workflow.Flow, _ string) (string, error) {
+			return fill.Call(flow, len(long))
+		},
+		"the function's result":    func(*workflow.Flow, string) (string, error) { return long, nil },
+		"the input of the restart": func(*workflow.Flow, string) (string, error) { return order.Restart(long) },
+	} {
+		t.Run(text, func(t *testing.T) { started(t, function).expectFailure(codes.OutOfRange, text) })
+	}
+	f := newFixture(t, awaitApproval)
+	f.expectError(f.run.Start(t.Context(), long), codes.OutOfRange, "the input")
+}
+
+func TestFullLogIsAnErrorAfterWhichARestartContinues(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, input string) (string, error) {
+		if input != "input" {
+			return input, nil
+		}
+		for count := 0; ; count++ {
+			if err := flow.Sleep(0); err != nil {
+				_, err = echo.Call(flow, "never")
+				return order.Restart(fmt.Sprint(count, flow.Changed("full"), err))
+			}
+		}
+	})
+	f.expectResult(`2000 true troupe: OutOfRange: call "shop.echo" would exceed the limit of 2000 entries in the log; ` +
+		"use Restart in a long loop")
+	f.expectEchoes()
+}
+
+func TestFanOutBeyondOneTurn(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		count, size int
+		waits       bool
+	}{{"messages", 401, 1, true}, {"bytes", 8, 200_000, true}, {"not awaited", 8, 200_000, false}} {
+		t.Run(c.name, func(t *testing.T) {
+			arg := strings.Repeat("x", c.size)
+			f := started(t, func(flow *workflow.Flow, _ string) (_ string, err error) {
+				handles := make([]*workflow.Handle[string], c.count)
+				for i := range handles {
+					if handles[i], err = echo.Start(flow, arg); err != nil {
+						return "", err
+					}
+				}
+				for i := 0; c.waits && i < c.count && err == nil; i++ {
+					_, err = handles[i].Wait()
+				}
+				return "done", err
+			})
+			f.expectResult("done")
+			f.equal(len(f.Sent()), c.count)
+		})
+	}
+}

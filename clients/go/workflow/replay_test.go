@@ -1,0 +1,173 @@
+package workflow_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	troupe "troupe.invalid/troupe.git/clients/go"
+	"troupe.invalid/troupe.git/clients/go/troupetest"
+	"troupe.invalid/troupe.git/clients/go/workflow"
+)
+
+func TestDeferredCallsWorkOnlyAtTheRealEnd(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, _ string) (result string, _ error) {
+		defer echo.Start(flow, "started")
+		defer flow.Changed("marker")
+		defer flow.Sleep(0)
+		defer func() {
+			for result += " and "; ; {
+				if cleaned, err := echo.Call(flow, "called"); err == nil {
+					result += cleaned
+					return
+				}
+			}
+		}()
+		return approve.Wait(flow)
+	})
+	f.equal(len(f.status().Log), 1)
+	f.expectEchoes()
+	f.signal("approved")
+	f.expectResult("approved and called")
+	f.expectEchoes("called", "started")
+}
+
+func TestRecoverAndDeferredPanicsDoNotBreakASuspension(t *testing.T) {
+	guarded := func(flow *workflow.Flow) (value string) {
+		defer func() { _ = recover() }()
+		defer func() { _ = value[0] }() // It panics in a suspension, where value is empty.
+		value, _ = approve.Wait(flow)
+		return value
+	}
+	f := started(t, func(flow *workflow.Flow, _ string) (result string, err error) {
+		defer func() { _ = result[0] }()
+		return echo.Call(flow, guarded(flow))
+	})
+	f.equal([]any{f.status().Phase, f.status().LastError}, []any{workflow.Running, ""})
+	f.expectEchoes()
+	f.signal("approved")
+	f.expectResult("approved")
+}
+
+func TestBugsLoseNothing(t *testing.T) {
+	client := troupetest.InProcess(t).Client()
+	interrupted, cancel := context.WithCancel(t.Context())
+	cancel()
+	for text, bug := range map[string]func(*workflow.Flow) error{
+		"panicked: bug":  func(*workflow.Flow) error { panic("bug") },
+		"failed: bug":    func(*workflow.Flow) error { return errors.New("bug") },
+		"failed: final":  func(*workflow.Flow) error { return troupe.DoNotRetry(errors.New("final")) },
+		"runtime.Goexit": func(*workflow.Flow) error { runtime.Goexit(); return nil },
+		`the step "shop.echo": argument is not valid UTF-8`: func(flow *workflow.Flow) error {
+			_, err := echo.Call(flow, "\xff")
+			return err
+		},
+		"another goroutine": func(flow *workflow.Flow) error {
+			errs := make(chan error)
+			go func() {
+				defer close(errs)
+				errs <- flow.Sleep(day)
+			}()
+			return <-errs
+		},
+		"context canceled": func(*workflow.Flow) error {
+			_, err := client.Actor("order:1").Status(interrupted)
+			return err
+		},
+	} {
+		t.Run(text, func(t *testing.T) {
+			f := started(t, func(flow *workflow.Flow, input string) (string, error) {
+				if _, err := echo.Call(flow, input); err != nil {
+					return "", err
+				}
+				return "", bug(flow)
+			})
+			f.Advance(3 * time.Minute) // The default policy would have given up.
+			f.expectStuck(text)
+			f.deploy(func(flow *workflow.Flow, input string) (string, error) { return echo.Call(flow, input) })
+			f.Advance(time.Minute)
+			f.expectResult("input")
+			f.expectEchoes("input")
+		})
+	}
+}
+
+func TestBugInTheFirstTurnStoresTheRunWithoutItsCalls(t *testing.T) {
+	f := newFixture(t, func(flow *workflow.Flow, _ string) (string, error) {
+		value, _ := approve.Wait(flow)
+		_, _ = echo.Start(flow, value)
+		panic("bug")
+	})
+	f.signal("kept")
+	f.equal(f.run.Start(t.Context(), ""), nil)
+	f.expectStuck("bug")
+	f.deploy(awaitApproval)
+	f.Advance(time.Minute)
+	f.expectResult("kept")
+	f.expectEchoes()
+	f.equal(f.status().LastError, "")
+}
+
+func TestMismatchSuspendsTheRunUntilMatchingCodeReturns(t *testing.T) {
+	original := func(flow *workflow.Flow, input string) (string, error) {
+		if _, err := echo.Call(flow, input); err != nil {
+			return "", err
+		}
+		return approve.Wait(flow)
+	}
+	for text, changed := range map[string]function{
+		`entry 0 of the log is call "shop.echo", but the function makes signal "approve"`: awaitApproval,
+		`makes call "shop.fill"`: func(flow *workflow.Flow, _ string) (string, error) { return fill.Call(flow, 1) },
+		"ends before it":         func(*workflow.Flow, string) (string, error) { return "early", nil },
+		`the result of the step "shop.echo" does not fit`: func(flow *workflow.Flow, _ string) (string, error) {
+			count, err := workflow.NewStep[string, int]("shop", "echo").Call(flow, "")
+			return fmt.Sprint(count), err
+		},
+	} {
+		t.Run(text, func(t *testing.T) {
+			f := started(t, original)
+			f.deploy(changed)
+			f.signal("kept")
+			f.expectStuck(text)
+			f.Host(order.Define(original))
+			f.expectResult("kept")
+		})
+	}
+}
+
+func TestChangeAppliesOnlyToRunsThatHaveNotPassedIt(t *testing.T) {
+	f := started(t, awaitApproval)
+	f.deploy(func(flow *workflow.Flow, _ string) (string, error) {
+		changed := flow.Changed("check")
+		value, err := approve.Wait(flow)
+		return fmt.Sprint(value, changed, flow.Changed("later")), err
+	})
+	f.signal("old ")
+	f.expectResult("old false true")
+	f.run = order.Run(f.Client(), "2")
+	f.equal(f.run.Start(t.Context(), ""), nil)
+	f.signal("new ")
+	f.expectResult("new true true")
+}
+
+func TestStepIsGivenUpByItsPolicyWhileTheRunTakesSignals(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		handle, err := echo.Start(flow, "down")
+		if err != nil {
+			return "", err
+		}
+		if _, err := approve.Wait(flow); err != nil {
+			return "", err
+		}
+		return handle.Wait()
+	})
+	f.signal("")
+	f.equal(f.status().Waiting, []workflow.Entry{{Kind: workflow.KindCall, Name: "shop.echo"}})
+	f.Advance(time.Hour)
+	f.expectFailure(codes.Unavailable, "down")
+}

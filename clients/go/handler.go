@@ -74,7 +74,7 @@ type handlerFailure struct {
 	noRetry       bool
 	undecodable   bool
 	invalidResult bool
-	booking       []byte
+	booking       string
 	unusableState bool
 }
 
@@ -98,7 +98,7 @@ func failureOf(err error) *handlerFailure {
 	} else if later := (*RetryLaterError)(nil); !failure.noRetry && errors.As(err, &later) {
 		failure.code, failure.retryAfterMs = int32(codes.Unavailable), max(1, millis32(min(later.Delay, time.Hour)))
 		if throttled := (*throttledError)(nil); errors.As(err, &throttled) {
-			failure.message, failure.booking = throttled.Error(), throttled.booking
+			failure.message, failure.booking = throttled.Error(), string(throttled.booking)
 		}
 	} else if _, failure.unusableState = err.(*failures.UnusableState); failure.unusableState {
 		// Only the first turn of an invocation can report the state, so a later turn asks to come again.

@@ -114,7 +114,7 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 		if f != nil {
 			result = &turnResult{
 				Code: f.code, Error: f.message, RetryAfterMs: f.retryAfterMs, NoRetry: f.noRetry, Undecodable: f.undecodable,
-				InvalidResult: f.invalidResult, Booking: f.booking,
+				InvalidResult: f.invalidResult, Booking: []byte(f.booking),
 			}
 			if f.unusableState && index == 0 {
 				r.stateError = f.message

@@ -1,9 +1,10 @@
 // How a program defines workflows and their steps. Read next: workflow-turn.ts, and then workflow-replay.ts.
 import type { DurableContext, JobContext, Throttling } from "./actor-context.js";
 import type { ActorMethod, ActorType, RetryPolicy } from "./actor-type.js";
-import { invalid } from "./errors.js";
+import { checkingResult, DoNotRetryError, invalid } from "./errors.js";
+import { toJson } from "./json.js";
 import type { ActorApi, ArgumentOf, MethodOf, ReceivedOrNull, ReplyOf, WithArgument } from "./typed-calls.js";
-import { inRange } from "./values.js";
+import { byteLength, inRange } from "./values.js";
 import { checkStepName, MAX_DURATION_MS } from "./workflow-state.js";
 import { runMethods } from "./workflow-turn.js";
 
@@ -79,29 +80,34 @@ export interface WorkflowDefinition<Input, Result> {
 export interface Workflow<Input, Result> extends ActorType {}
 
 const DEFAULT_KEEP_MS = 30 * 86_400_000;
+// A turn's 768 KiB also hold the names in its reply.
+const MAX_RESULT_BYTES = 764 << 10;
 const UNLIMITED_ATTEMPTS = 2 ** 32 - 1;
 
 /** Defines a group of steps, which do the work of workflows. Give it to `Client.host`. */
 export function steps<Methods extends Record<string, ActorMethod<StepContext>>>(
   definition: StepsDefinition<Methods>,
 ): Steps<Methods> {
-  const methods = Object.entries(definition.methods).map(([name, step]) => {
-    checkStepName(name);
-    const method = (context: DurableContext<unknown>, argument: never) => {
-      // Each call has an actor of its own, which would otherwise stay in memory until it counts as idle.
-      context.passivate();
-      return step(context as JobContext<unknown> & Throttling, argument);
-    };
-    return [name, method] as const;
-  });
-  const internal = Object.keys(definition.methods);
-  return {
-    ...definition,
-    durable: true,
-    state: () => null,
-    methods: Object.fromEntries(methods),
-    internal,
-  } as ActorType;
+  const names = Object.keys(definition.methods);
+  for (const name of names) checkStepName(name);
+  const methods = Object.fromEntries(
+    Object.entries(definition.methods).map(([name, step]) => [name, stepMethod(`${definition.name}.${name}`, step)]),
+  );
+  return { ...definition, durable: true, state: () => null, methods, internal: names };
+}
+
+function stepMethod(name: string, step: ActorMethod<StepContext>): ActorMethod<DurableContext<unknown>> {
+  const subject = `the result of the step "${name}"`;
+  return async (context, argument) => {
+    // Each call has an actor of its own, which would otherwise stay in memory until it counts as idle.
+    context.passivate();
+    const result = await step(context as JobContext<unknown> & Throttling, argument);
+    // The node would refuse an overlong result too, but without naming the step.
+    const bytes = byteLength(checkingResult(() => toJson(result, subject)));
+    if (bytes <= MAX_RESULT_BYTES) return result;
+    const cause = `${subject} has ${bytes} bytes, and the limit is ${MAX_RESULT_BYTES}`;
+    throw new DoNotRetryError(`${cause}; keep large data in keys`, "OUT_OF_RANGE");
+  };
 }
 
 /** Defines a workflow: a function that continues where it was after any crash. Give it to `Client.host`. */

@@ -282,6 +282,11 @@ test("an overlong argument, input or result gets an error that names it", async 
   await assert.rejects(kit.client.workflow("w", "2").start(large), { code: "OUT_OF_RANGE", message: /the input/ });
 });
 
+test("a step's result that no turn can carry gets an error that names the step", async (t) => {
+  const { run } = await start(t, (flow) => flow.call(shop, "text", 1_100_000));
+  await assert.rejects(run.result(), { code: "OUT_OF_RANGE", message: /result of the step "shop.text" has 1100002/ });
+});
+
 test("the entry after the 2,000th fails, and the function may restart", async (t) => {
   const { run } = await start(t, async (flow, input) => {
     if (input !== null) return input;

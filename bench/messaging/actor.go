@@ -66,18 +66,7 @@ func troupeCounters(ctx context.Context, b *bench, program string) (side, addFun
 }
 
 func restateCounters(ctx context.Context, b *bench, program string) (side, addFunc, error) {
-	cluster, err := b.startRestate(ctx, program)
-	if err != nil {
-		return side{}, nil, err
-	}
-	addresses, err := freeAddresses(1)
-	if err != nil {
-		return side{}, nil, err
-	}
-	handler, err := b.startHandler(ctx, "restate_handler", program+"_handler", addresses[0])
-	if err != nil {
-		return side{}, nil, err
-	}
+	cluster, s, err := b.startRestateSide(ctx, program, clusterSize)
 	add := func(ctx context.Context, counter, amount int, key string) (int, error) {
 		url := fmt.Sprintf("http://%s/tally/%d/add", cluster.ingresses[counter%clusterSize], counter)
 		reply, err := fetch(ctx, url, strconv.Itoa(amount), "Idempotency-Key", key)
@@ -87,8 +76,7 @@ func restateCounters(ctx context.Context, b *bench, program string) (side, addFu
 		return strconv.Atoi(string(reply))
 	}
 	b.report.note("actor: both commit after a sync on two of three nodes, and both store an idempotency key for each call")
-	return side{name: "restate", servers: cluster.servers, clients: []*process{handler}}, add,
-		cluster.register(ctx, addresses[0])
+	return s, add, err
 }
 
 func measureActor(ctx context.Context, b *bench) error {

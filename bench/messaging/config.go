@@ -20,8 +20,8 @@ percent of one core. Each run's result is printed on stderr as it is measured.
 --seconds=N         the length of a run (default 1.5)
 --runs=N            timed runs of each side (default 5); for stall, the stalled subscribers, at most 8
 --quick             one run of 0.3 s, as a smoke test; compares with peers only if --peers is given
---only=NAME[,NAME]  any of pubsub_1,pubsub_32,topic,appends,pool,actor,go,stall,tracing; or stores,python,
-                    which run only if named, and which ./run bench overview prints as a table
+--only=NAME[,NAME]  any of pubsub_1,pubsub_32,topic,appends,pool,actor,workflow,go,stall,tracing; or
+                    stores,python, which run only if named, and which ./run bench overview prints as a table
 --etcd=PATH         stores, python: the etcd server to compare with, or "off" (default: the one among the peers)
 --peers=DIR         the peers and the SDKs' programs (./run bench installs them in .troupe/peers)
 --programs=DIR      troupe-node and troupe-bench (default bazel-bin/apps)

@@ -31,6 +31,7 @@ var messagingParts = []part{
 	{"appends", measureAppends},
 	{"pool", measurePool},
 	{"actor", measureActor},
+	{"workflow", measureWorkflow},
 	{"go", measureGoSDK},
 	{"stall", measureStall},
 	{"tracing", measureTracing},

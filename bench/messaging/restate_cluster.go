@@ -24,8 +24,8 @@ advertised-host = "127.0.0.1"
 bind-ip = "127.0.0.1"
 listen-mode = "tcp"
 disable-telemetry = true
-default-replication = 2
-default-num-partitions = 3
+default-replication = %[8]d
+default-num-partitions = %[9]d
 default-journal-retention = "0s"
 log-filter = "warn"
 log-format = "compact"
@@ -63,20 +63,20 @@ func checkIsolated() error {
 	return err
 }
 
-func (b *bench) startRestate(ctx context.Context, program string) (*restateCluster, error) {
+func (b *bench) startRestate(ctx context.Context, program string, size int) (*restateCluster, error) {
 	if err := checkIsolated(); err != nil {
 		return nil, fmt.Errorf("cannot start Restate: %w", err)
 	}
-	addresses, err := freeAddresses(3 * clusterSize)
+	addresses, err := freeAddresses(3 * size)
 	if err != nil {
 		return nil, err
 	}
-	fabric := addresses[:clusterSize]
-	c := &restateCluster{admins: addresses[clusterSize : 2*clusterSize], ingresses: addresses[2*clusterSize:]}
-	for i := range clusterSize {
+	fabric := addresses[:size]
+	c := &restateCluster{admins: addresses[size : 2*size], ingresses: addresses[2*size:]}
+	for i := range size {
 		name := fmt.Sprint("restate", i+1)
 		settings := fmt.Sprintf(restateSettings, name, filepath.Join(b.directory, "restate"), i == 0, fabric[i],
-			strings.Join(fabric, `", "http://`), c.admins[i], c.ingresses[i])
+			strings.Join(fabric, `", "http://`), c.admins[i], c.ingresses[i], size/2+1, size)
 		file := filepath.Join(b.directory, name+".toml")
 		if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 			return nil, err
@@ -88,11 +88,29 @@ func (b *bench) startRestate(ctx context.Context, program string) (*restateClust
 		c.servers = append(c.servers, p)
 	}
 	return c, await(ctx, "Restate serves", c.servers, func() error {
-		return inParallel(ctx, clusterSize, func(ctx context.Context, i int) error {
+		return inParallel(ctx, size, func(ctx context.Context, i int) error {
 			_, err := fetch(ctx, "http://"+c.ingresses[i]+"/restate/health", "")
 			return err
 		})
 	})
+}
+
+// startRestateSide starts the servers and the process with their handlers.
+func (b *bench) startRestateSide(ctx context.Context, program string, size int) (*restateCluster, side, error) {
+	cluster, err := b.startRestate(ctx, program, size)
+	if err != nil {
+		return nil, side{}, err
+	}
+	addresses, err := freeAddresses(1)
+	if err != nil {
+		return nil, side{}, err
+	}
+	handler, err := b.startHandler(ctx, "restate_handler", program+"_handler", addresses[0])
+	if err != nil {
+		return nil, side{}, err
+	}
+	s := side{name: "restate", servers: cluster.servers, clients: []*process{handler}}
+	return cluster, s, cluster.register(ctx, addresses[0])
 }
 
 // register tells the cluster where the handlers listen.

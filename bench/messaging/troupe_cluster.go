@@ -22,8 +22,12 @@ type troupeCluster struct {
 
 // startTroupe returns when the cluster is balanced. name tells the clusters of one part apart.
 func (b *bench) startTroupe(ctx context.Context, name string, flags ...string) (*troupeCluster, error) {
+	return b.startTroupeNodes(ctx, name, clusterSize, flags...)
+}
+
+func (b *bench) startTroupeNodes(ctx context.Context, name string, size int, flags ...string) (*troupeCluster, error) {
 	c := &troupeCluster{bench: b}
-	for i := range clusterSize {
+	for i := range size {
 		node := fmt.Sprint(name, i+1)
 		arguments := append([]string{"--name=" + node, "--listen=127.0.0.1:0", "--http=127.0.0.1:0",
 			"--data-dir=" + filepath.Join(b.directory, node)}, flags...)
@@ -51,7 +55,7 @@ func (b *bench) startTroupe(ctx context.Context, name string, flags ...string) (
 		if err == nil {
 			err = json.Unmarshal(content, &placement)
 		}
-		if err == nil && (!placement.Balanced || len(placement.Nodes) != clusterSize) {
+		if err == nil && (!placement.Balanced || len(placement.Nodes) != size) {
 			err = errors.New("replicas or leaders are still moving")
 		}
 		return err

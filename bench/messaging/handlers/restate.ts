@@ -1,6 +1,6 @@
-// The same counter on Restate. The argument is the HOST:PORT to listen on.
+// The same counter and workflow on Restate. The argument is the HOST:PORT to listen on.
 import { createServer } from "node:http2";
-import { createEndpointHandler, object, type ObjectContext } from "@restatedev/restate-sdk";
+import { createEndpointHandler, object, type ObjectContext, workflow, type WorkflowContext } from "@restatedev/restate-sdk";
 
 // The SDK needs this function, which Node.js has only from version 22.
 (Promise as { withResolvers?: unknown }).withResolvers ??= () => {
@@ -20,5 +20,17 @@ const tally = object({
   },
 });
 
+const order = workflow({
+  name: "order",
+  handlers: {
+    async run(context: WorkflowContext, input: number) {
+      const reserved = await context.run("reserve", () => input + 1);
+      const charged = await context.run("charge", () => reserved * 2);
+      return context.run("ship", () => charged + 3);
+    },
+  },
+});
+
 const { hostname, port } = new URL(`http://${process.argv[2]}`);
-createServer(createEndpointHandler({ services: [tally] })).listen(Number(port), hostname, () => console.log("ready"));
+const handler = createEndpointHandler({ services: [tally, order] });
+createServer(handler).listen(Number(port), hostname, () => console.log("ready"));

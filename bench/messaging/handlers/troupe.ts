@@ -1,5 +1,5 @@
-// The benchmark's durable counter on Troupe. The arguments are the nodes' endpoints.
-import { connect, durableActor } from "@troupe/client";
+// The benchmark's durable counter and workflow on Troupe. The arguments are the nodes' endpoints.
+import { connect, durableActor, steps, workflow } from "@troupe/client";
 
 const tally = durableActor({
   name: "tally",
@@ -7,5 +7,23 @@ const tally = durableActor({
   methods: { add: (context, amount: number) => (context.state.count += amount) },
 });
 
-await connect({ endpoints: process.argv.slice(2) }).host([tally]);
+const shop = steps({
+  name: "shop",
+  methods: {
+    reserve: (_context, value: number) => value + 1,
+    charge: (_context, value: number) => value * 2,
+    ship: (_context, value: number) => value + 3,
+  },
+});
+
+const order = workflow({
+  name: "order",
+  async run(flow, input: number) {
+    const reserved = await flow.call(shop, "reserve", input);
+    const charged = await flow.call(shop, "charge", reserved);
+    return flow.call(shop, "ship", charged);
+  },
+});
+
+await connect({ endpoints: process.argv.slice(2) }).host([tally, shop, order]);
 console.log("ready");

@@ -142,7 +142,7 @@ Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline, R
     // Other actors may have marks from an earlier life of this one. Each of its messages took a revision.
     stored.head.mutable_outbox()->set_last(reading->revision);
     stored.head.mutable_inbox()->set_last(reading->revision);
-    if (reading->revision != 0 && IsReservedActorType(TypeOfActor(actor))) {
+    if (reading->revision != 0 && LeavesTombstone(TypeOfActor(actor))) {
       const absl::Status recalled = co_await RecallTombstone(router, actor, reading->revision, deadline, stored.head);
       if (!recalled.ok()) co_return recalled;
     }
@@ -234,7 +234,10 @@ Task<ActorNamePage> ListActors(Router& router, std::string type, std::string tok
   absl::StatusOr<PageRequest> request = PageOfHeads(router, type, token, limit);
   if (!request.ok()) co_return request.status();
   request->filter = NamesOfStoredActors(with_reserved_types);
-  if (!with_reserved_types) request->skip.key_prefixes = {HeadPrefix(kTopicActorType), HeadPrefix(kStatePoolActorType)};
+  if (!with_reserved_types) {
+    request->skip.key_prefixes = {HeadPrefix(kTopicActorType), HeadPrefix(kStatePoolActorType),
+                                  HeadPrefix(kFeedActorType), HeadPrefix(kLimiterActorType)};
+  }
   Future<Page> pending = router.List(*std::move(request), deadline - router.executor().Now());
   const absl::StatusOr<Page> page = co_await std::move(pending);
   if (!page.ok()) co_return page.status();

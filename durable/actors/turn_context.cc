@@ -19,6 +19,7 @@ namespace {
 
 // The end of the year 9999.
 constexpr int64_t kLatestReminderMs = 253'402'300'799'999;
+constexpr size_t kMaxEventsInPage = 1000;
 constexpr char kJsonRequest[] = "a request in JSON";
 
 const internal::v1::TurnBatch::Turn& TurnOf(const internal::v1::TurnBatch& batch, int turn) {
@@ -245,7 +246,7 @@ Future<actor::v1::Reply> TurnContext::AskUntyped(actor::v1::Call call, NestedAsk
 }
 
 Future<EventPage> TurnContext::ReadEvents(std::string actor, uint64_t from) const {
-  return services_.ReadEvents(std::move(actor), from);
+  return services_.ReadEvents(std::move(actor), from, kMaxEventsInPage);
 }
 
 Future<ActorNamePage> TurnContext::ListActors(std::string type, std::string token) const {

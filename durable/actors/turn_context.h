@@ -29,6 +29,7 @@ class TurnResult;
 }  // namespace internal::v1
 
 namespace durable {
+class PrivilegedTurn;
 class TurnRows;
 }  // namespace durable
 
@@ -162,6 +163,7 @@ class TurnContext {
   bool passivates() const { return passivates_; }
 
  private:
+  friend class durable::PrivilegedTurn;
   friend class durable::TurnRows;
 
   Future<actor::v1::Reply> AskUntyped(std::string actor, const Message& message, NestedAskOptions options) const;

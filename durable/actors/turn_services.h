@@ -2,8 +2,10 @@
 #ifndef TROUPE_DURABLE_ACTORS_TURN_SERVICES_H_
 #define TROUPE_DURABLE_ACTORS_TURN_SERVICES_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "durable/actors/turn_context.h"
@@ -27,11 +29,29 @@ class TurnServices {
   // The same for release 0.4.
   virtual absl::Status CheckJobOptions(const char* what) = 0;
   virtual Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) = 0;
-  virtual Future<EventPage> ReadEvents(std::string actor, uint64_t from) = 0;
+  virtual Future<EventPage> ReadEvents(std::string actor, uint64_t from, size_t limit) = 0;
   virtual Future<ActorNamePage> ListActors(std::string type, std::string token) = 0;
+
+  // These two are for feeds. Whether a durable type has this method, and offers it to clients.
+  virtual absl::Status CheckPublicMethod(const std::string& type, const std::string& method) = 0;
+  // The unfinished messages of a durable type's actors, in the shards whose leaders answer.
+  virtual Future<uint64_t> CountBacklog(std::string type) = 0;
 };
 
 namespace durable {
+
+// What only the reserved actor types may do in a turn.
+class PrivilegedTurn {
+ public:
+  explicit PrivilegedTurn(TurnContext& context) : context_(context) {}
+
+  TurnServices& services() const { return context_.services_; }
+  // Like TurnContext::Send, but the caller has checked the target and the payload.
+  void Send(pb::QueuedMessage message) const { *context_.effects_.add_sends() = std::move(message); }
+
+ private:
+  TurnContext& context_;
+};
 
 // For hosts of both kinds. The errors are those of a call.
 absl::Status SetRequestTimeout(pb::QueuedMessage& request, Duration timeout, TurnServices& services);

@@ -19,6 +19,7 @@
 #include "durable/actors/hosts/worker_session.h"
 #include "durable/actors/lru_table.h"
 #include "durable/actors/owner/call_checks.h"
+#include "durable/actors/owner/cluster_counts.h"
 #include "durable/actors/owner/expiry_sweeper.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/tell_sender.h"
@@ -76,11 +77,19 @@ class DispatcherCanary : public Actor<DispatcherCanary> {
   const std::string dispatcher_;
 };
 
+Task<uint64_t> BacklogOfType(Cluster& cluster, const durable::VirtualRouter& calls, std::string type) {
+  // A node that hangs delays a feed only this long.
+  constexpr Duration kCountTimeout = absl::Seconds(1);
+  absl::StatusOr<durable::ClusterCounts> counts = co_await durable::CountActorsOfCluster(cluster, calls, kCountTimeout);
+  if (!counts.ok()) co_return counts.status();
+  co_return counts->by_type[type].backlog();
+}
+
 class NodeTurnServices final : public TurnServices {
  public:
-  NodeTurnServices(Router& router, durable::VirtualRouter& calls, const durable::HostDirectory& hosts,
+  NodeTurnServices(Cluster& cluster, Router& router, durable::VirtualRouter& calls, const durable::HostDirectory& hosts,
                    const TaskRunner& runner)
-      : router_(router), calls_(calls), hosts_(hosts), runner_(runner) {}
+      : cluster_(cluster), router_(router), calls_(calls), hosts_(hosts), runner_(runner) {}
 
   absl::Status CheckSend(const actor::v1::Call& call) override {
     if (absl::Status valid = CheckVirtualName(call.actor()); !valid.ok()) return valid;
@@ -122,10 +131,10 @@ class NodeTurnServices final : public TurnServices {
     return calls_.Route(std::move(call), timeout);
   }
 
-  Future<EventPage> ReadEvents(std::string actor, uint64_t from) override {
+  Future<EventPage> ReadEvents(std::string actor, uint64_t from, size_t limit) override {
     if (absl::Status valid = CheckVirtualName(actor); !valid.ok()) return ResolvedFuture<EventPage>(std::move(valid));
     const Instant deadline = router_.executor().Now() + kDefaultTimeout;
-    return runner_.Start(durable::ReadEvents(router_, std::move(actor), from, kMaxPageEntries, deadline), deadline);
+    return runner_.Start(durable::ReadEvents(router_, std::move(actor), from, limit, deadline), deadline);
   }
 
   Future<ActorNamePage> ListActors(std::string type, std::string token) override {
@@ -136,7 +145,19 @@ class NodeTurnServices final : public TurnServices {
                          deadline);
   }
 
+  absl::Status CheckPublicMethod(const std::string& type, const std::string& method) override {
+    absl::Status status = durable::CheckPublicMethod(hosts_, type, method);
+    // This node may have missed the type's declaration, and the feed tries again.
+    if (!status.ok()) hosts_.catalog().Reload(kDefaultTimeout).Then([](const absl::Status&) {});
+    return status;
+  }
+
+  Future<uint64_t> CountBacklog(std::string type) override {
+    return runner_.Start(BacklogOfType(cluster_, calls_, std::move(type)), router_.executor().Now() + kDefaultTimeout);
+  }
+
  private:
+  Cluster& cluster_;
   Router& router_;
   durable::VirtualRouter& calls_;
   const durable::HostDirectory& hosts_;
@@ -168,7 +189,7 @@ struct VirtualRuntime::Parts {
                                     runner, stats, head_memory, [this] { return next_token++; }};
   durable::OwnerTable owners{cluster.system(), owner_env};
   durable::VirtualRouter calls;
-  NodeTurnServices services{router, calls, hosts, runner};
+  NodeTurnServices services{cluster, router, calls, hosts, runner};
   durable::WorkerEnv worker_env{.node = cluster.self().name,
                                 .stats = &stats,
                                 .services = &services,

@@ -46,6 +46,7 @@ class BackingActors {
 
   Executor& executor() const { return node_.system.executor(); }
   Router& router() const { return node_.router; }
+  VirtualRuntime& runtime() const { return node_.runtime; }
 
   // The error for a request that needs this cluster version, if any. `what` names the feature.
   absl::Status CheckVersion(uint32_t needed, const std::string& what) const;

@@ -17,6 +17,8 @@ TROUPE_REPLY(troupe::messaging::v1::DescribeTopicRequest, troupe::messaging::v1:
 TROUPE_REPLY(troupe::messaging::v1::AppendRequest, troupe::messaging::v1::AppendResponse);
 TROUPE_REPLY(troupe::messaging::v1::CommitCursorRequest, troupe::messaging::v1::CommitCursorResponse);
 TROUPE_REPLY(troupe::messaging::v1::DeleteConsumerRequest, troupe::messaging::v1::DeleteConsumerResponse);
+TROUPE_REPLY(troupe::messaging::v1::CreateFeedRequest, troupe::messaging::v1::CreateFeedResponse);
+TROUPE_REPLY(troupe::internal::v1::FeedPage, troupe::internal::v1::FedPage);
 TROUPE_REPLY(troupe::internal::v1::KeyedAppend, troupe::messaging::v1::AppendResponse);
 TROUPE_REPLY(troupe::internal::v1::LocateFetch, troupe::internal::v1::FetchRange);
 

@@ -80,6 +80,9 @@ class TopicLagMeter {
                            .lost = next - stored.next()};
       if (IsNearRetentionLimit(consumer.lag, topic_.max_messages())) consumer.near = ConsumerLag::Limit::kMessages;
       report_.listed.push_back(std::move(consumer));
+      if (stored.feed().paused().empty()) continue;
+      report_.paused_feeds.push_back({topic_.topic(), stored.name(), stored.feed().paused()});
+      ++report_.paused_feed_count;
     }
     std::ranges::sort(report_.listed, std::greater(), &ConsumerLag::lag);
   }
@@ -177,6 +180,10 @@ void LagReport::Add(const LagReport& other) {
   listed.insert(listed.end(), other.listed.begin(), other.listed.end());
   consumers += other.consumers;
   at_risk += other.at_risk;
+  for (const PausedFeed& feed : other.paused_feeds) {
+    if (paused_feeds.size() < kMaxListedFeeds) paused_feeds.push_back(feed);
+  }
+  paused_feed_count += other.paused_feed_count;
   valid_until = std::min(valid_until, other.valid_until);
   // The slack spares a sort for each topic.
   if (listed.size() > 2 * kMaxListed) KeepMostUrgent();

@@ -35,9 +35,16 @@ struct ConsumerLag {
   Limit near = Limit::kNone;
 };
 
+struct PausedFeed {
+  std::string topic;
+  std::string consumer;
+  std::string reason;
+};
+
 struct LagReport {
   // Bounds the memory, and the series of each metric.
   static constexpr size_t kMaxListed = 500;
+  static constexpr size_t kMaxListedFeeds = 5;
 
   void Add(const LagReport& other);
   // Sorts `listed`, and cuts it to kMaxListed: first the consumers that have lost messages, then those that are near a
@@ -48,6 +55,9 @@ struct LagReport {
   // These also count the consumers that are not listed.
   uint64_t consumers = 0;
   uint64_t at_risk = 0;
+  // The first few, and the number of all.
+  std::vector<PausedFeed> paused_feeds;
+  uint64_t paused_feed_count = 0;
   // When the age of an unread message will put another consumer at risk, even if nothing is written.
   absl::Time valid_until = absl::InfiniteFuture();
 };

@@ -12,10 +12,13 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "actor/patterns/topic_pattern.h"
+#include "cluster/app/actor_registry.h"
 #include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/actors/virtual_runtime.h"
+#include "durable/messaging/feed_actor.h"
 #include "durable/messaging/topic_actor.h"
 #include "durable/messaging/topic_retention.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -192,6 +195,20 @@ void AppendToIncarnation(const BackingActors& topics, api::AppendRequest request
   topics.Write(request.topic(), append, timeout, std::move(explain), std::move(call));
 }
 
+// An unknown type is accepted, so that a program can create its feed before its worker has connected.
+absl::Status CheckFeedTarget(const api::CreateFeedRequest& request, const durable::HostDirectory& hosts) {
+  const std::string& type = request.actor_type();
+  if (const absl::Status valid = ActorRegistry::CheckName(type); !valid.ok()) {
+    return MalformedRequest(absl::StrCat("a feed needs an actor type, without an ID: ", valid.message()));
+  }
+  if (IsReservedActorType(type)) return MalformedRequest(type + kReservedTypeRemedy);
+  if (!hosts.IsDurable(type).value_or(true)) {
+    return MalformedRequest(absl::StrCat("the actor type ", type, " is not durable, so a feed cannot send to it"));
+  }
+  if (!request.method().empty() && request.method().size() <= kMaxMethodNameBytes) return absl::OkStatus();
+  return MalformedRequest(absl::StrCat("a feed's method has a name of 1 to ", kMaxMethodNameBytes, " bytes"));
+}
+
 bool IsDeletedTopic(const std::string& state) {
   api::TopicInfo topic;
   return topic.ParseFromString(state) && !TopicExists(topic);
@@ -213,7 +230,10 @@ Task<api::ListTopicsResponse> ListTopicsFrom(BackingActors topics, std::string t
 
 }  // namespace
 
-void DurableTopics::AddActorType(App& app) { AddTopicActor(app); }
+void DurableTopics::AddActorType(App& app) {
+  AddTopicActor(app);
+  AddFeedActor(app);
+}
 
 DurableTopics::DurableTopics(const BackingNode& node) : topics_(node, kTopicActorType) {}
 
@@ -289,6 +309,14 @@ void DurableTopics::CommitCursor(const api::CommitCursorRequest& request, Durati
 
 void DurableTopics::DeleteConsumer(const api::DeleteConsumerRequest& request, Duration timeout,
                                    Done<api::DeleteConsumerResponse> done) const {
+  topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
+}
+
+void DurableTopics::CreateFeed(const api::CreateFeedRequest& request, Duration timeout,
+                               Done<api::CreateFeedResponse> done) const {
+  absl::Status valid = CheckFeedTarget(request, topics_.runtime().hosts());
+  if (valid.ok()) valid = topics_.CheckVersion(kFeedsVersion, "a feed");
+  if (!valid.ok()) return done(valid);
   topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
 }
 

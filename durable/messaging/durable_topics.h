@@ -40,6 +40,8 @@ class DurableTopics {
                     Done<messaging::v1::CommitCursorResponse> done) const;
   void DeleteConsumer(const messaging::v1::DeleteConsumerRequest& request, Duration timeout,
                       Done<messaging::v1::DeleteConsumerResponse> done) const;
+  void CreateFeed(const messaging::v1::CreateFeedRequest& request, Duration timeout,
+                  Done<messaging::v1::CreateFeedResponse> done) const;
 
  private:
   const BackingActors topics_;

@@ -63,6 +63,20 @@ Problem LagWarningOf(const ConsumerLag& consumer) {
                                  flag, "=LIMIT`", if_unused)};
 }
 
+void AddFeedWarnings(const LagReport& report, std::vector<Problem>& warnings) {
+  for (const PausedFeed& feed : report.paused_feeds) {
+    warnings.push_back({.summary = absl::StrCat("the feed ", Quoted(feed.consumer), " of the topic ",
+                                                Quoted(feed.topic), " is paused: ", feed.reason),
+                        .remedy =
+                            "start or add workers that have the feed's type and method, and it resumes by itself; "
+                            "if it is unused, run `troupe topic delete-consumer TOPIC CONSUMER`"});
+  }
+  if (const uint64_t others = report.paused_feed_count - report.paused_feeds.size(); others > 0) {
+    warnings.push_back({.summary = Counted(others, "more feed is", "more feeds are") + " paused",
+                        .remedy = "run `troupe topic list` and `troupe topic describe TOPIC` to see why"});
+  }
+}
+
 }  // namespace
 
 std::shared_ptr<LagMonitor> LagMonitor::Start(ActorSystem& system, Router& router, durable::OwnerTable& owners) {
@@ -96,6 +110,7 @@ std::vector<Problem> LagMonitor::Warnings() const {
         {.summary = Counted(others, "more consumer is", "more consumers are") + " near or past a retention limit",
          .remedy = "run `troupe topic list` and `troupe topic describe TOPIC` to see the lags"});
   }
+  AddFeedWarnings(report, warnings);
   return warnings;
 }
 

@@ -32,7 +32,7 @@ class LagMonitor {
   LagMonitor(Router& router, const durable::OwnerTable& owners) : router_(router), owners_(owners) {}
 
   LagReport Report() const;
-  // Names the first few consumers that are at risk, and counts the others.
+  // Names the first few consumers that are at risk and feeds that are paused, and counts the others.
   std::vector<Problem> Warnings() const;
 
   // For the actor that Start spawns: measures the shards whose results are outdated.

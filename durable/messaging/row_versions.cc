@@ -22,9 +22,17 @@ bool MayGetDataRows(const actor::v1::StoredState& state) {
          (pool.quota_bytes() > 512 << 10 || pool.last_id() != 0);
 }
 
+bool HasFeed(const actor::v1::StoredState& state) {
+  messaging::v1::TopicInfo topic;
+  return state.type() == topic.GetTypeName() && topic.ParseFromString(state.protobuf()) &&
+         std::ranges::any_of(topic.consumers(), &messaging::v1::TopicInfo::Consumer::has_feed);
+}
+
 uint32_t VersionNeededByHead(const std::string& value) {
   internal::v1::ActorHead head;
   if (!head.ParseFromString(value)) return kActorsVersion;
+  if (HasFeed(head.state())) return kFeedsVersion;
+  if (head.state().type() == internal::v1::StoredLimiter::descriptor()->full_name()) return kThrottleVersion;
   if (head.has_overflow() || head.has_requests() || head.keeps_messages()) return kProgressVersion;
   if (head.deleting() || head.journal().purged() < head.journal().deleted() ||
       std::ranges::any_of(head.reminders(), IsNewScheduleForm, &internal::v1::ActorReminder::cron)) {
@@ -36,6 +44,7 @@ uint32_t VersionNeededByHead(const std::string& value) {
 uint32_t VersionNeededByMessage(const std::string& value, bool queued) {
   internal::v1::QueuedMessage message;
   if (!message.ParseFromString(value)) return kActorsVersion;
+  if (queued && !message.error().empty()) return kFeedsVersion;
   if (!message.id().empty() || message.has_deadline()) return kProgressVersion;
   return queued && message.has_tag() && !message.call().has_protobuf() ? kActorOperationsVersion : kActorsVersion;
 }

@@ -17,6 +17,7 @@
 #include "durable/actors/turn_rows.h"
 #include "durable/messaging/backing_messages.h"
 #include "durable/messaging/message_index.h"
+#include "durable/messaging/topic_feeds.h"
 #include "durable/messaging/topic_retention.h"
 
 namespace troupe {
@@ -38,6 +39,11 @@ constexpr Duration kPurgeRetryPause = absl::Seconds(1);
 constexpr int64_t kLostPurgeMs = 60'000;
 // The pages of the journal that one turn counts. Appends wait meanwhile, so the count gains on them.
 constexpr int kCountedPages = 8;
+
+absl::Status CheckConsumerName(const std::string& name) {
+  if (!name.empty() && name.size() <= kMaxConsumerNameBytes) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("a consumer's name has 1 to ", kMaxConsumerNameBytes, " bytes"));
+}
 
 absl::Status CheckAppend(const api::AppendRequest& request) {
   if (request.messages().empty() || request.messages_size() > kMaxAppendedMessages) {
@@ -166,6 +172,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
       Emit(context, stored);
     }
     Retain(context);
+    FeedsFor(context).OnAppended();
     return response;
   }
 
@@ -176,9 +183,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
   }
 
   absl::StatusOr<api::CommitCursorResponse> Handle(const api::CommitCursorRequest& request, Context& context) {
-    if (request.consumer().empty() || request.consumer().size() > kMaxConsumerNameBytes) {
-      return absl::InvalidArgumentError(absl::StrCat("a consumer's name has 1 to ", kMaxConsumerNameBytes, " bytes"));
-    }
+    if (absl::Status valid = CheckConsumerName(request.consumer()); !valid.ok()) return valid;
     if (!TopicExists(state())) return Missing(context);
     api::CommitCursorResponse response;
     const api::TopicInfo::Consumer& stored = FindConsumer(request.consumer());
@@ -190,19 +195,39 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
           "the cursor ", request.next(), " is beyond the end of the topic: commit at most ", state().last() + 1));
     }
     const uint64_t next = request.next() == 0 ? state().first() : request.next();
-    const int index = IndexOf(request.consumer());
-    if (index == kMaxTopicConsumers) {
-      return absl::OutOfRangeError(
-          absl::StrCat("a topic has at most ", kMaxTopicConsumers, " consumers: delete those that are unused"));
-    }
-    if (index == state().consumers_size()) mutable_state().add_consumers()->set_name(request.consumer());
+    const absl::StatusOr<int> index = FindOrAddConsumer(request.consumer());
+    if (!index.ok()) return index.status();
     if (request.rewind() || next > response.cursor()) {
-      api::TopicInfo::Consumer& consumer = *mutable_state().mutable_consumers(index);
+      api::TopicInfo::Consumer& consumer = *mutable_state().mutable_consumers(*index);
       consumer.set_next(next);
       if (request.rewind()) consumer.set_rewinds(consumer.rewinds() + 1);
+      request.rewind() ? FeedsFor(context).OnRewound(consumer) : FeedsFor(context).OnAdvanced(consumer);
       response.set_cursor(next);
     }
     return response;
+  }
+
+  absl::StatusOr<api::CreateFeedResponse> Handle(const api::CreateFeedRequest& request, Context& context) {
+    if (absl::Status valid = CheckConsumerName(request.consumer()); !valid.ok()) return valid;
+    if (!TopicExists(state())) return Missing(context);
+    const absl::StatusOr<int> index = FindOrAddConsumer(request.consumer());
+    if (!index.ok()) return index.status();
+    api::TopicInfo::Consumer& consumer = *mutable_state().mutable_consumers(*index);
+    if (consumer.next() == 0) consumer.set_next(state().first());
+    const absl::StatusOr<bool> created = FeedsFor(context).Create(consumer, request);
+    if (!created.ok()) return created.status();
+    api::CreateFeedResponse response;
+    response.set_created(*created);
+    return response;
+  }
+
+  // These two may arrive after the topic's deletion, and must not store a state then.
+  void Handle(const actor::v1::Response& response, Context& context) {
+    if (TopicExists(state())) FeedsFor(context).OnResponse(response);
+  }
+
+  void Handle(pb::ResumeFeeds, Context& context) {
+    if (TopicExists(state())) FeedsFor(context).ResumePaused();
   }
 
   absl::StatusOr<api::DeleteConsumerResponse> Handle(const api::DeleteConsumerRequest& request, Context& context) {
@@ -252,6 +277,8 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     return {*mutable_state().mutable_index(), durable::TurnRows(context)};
   }
 
+  TopicFeeds FeedsFor(Context& context) { return {mutable_state(), context}; }
+
   // The next message to add to the index.
   uint64_t FirstUncounted() const {
     return state().has_index() ? std::max(state().index().end(), state().first()) : state().last() + 1;
@@ -298,6 +325,17 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
                             consumers.begin());
   }
 
+  // Gives its index. A new consumer has no cursor yet.
+  absl::StatusOr<int> FindOrAddConsumer(const std::string& name) {
+    const int index = IndexOf(name);
+    if (index == kMaxTopicConsumers) {
+      return absl::OutOfRangeError(
+          absl::StrCat("a topic has at most ", kMaxTopicConsumers, " consumers: delete those that are unused"));
+    }
+    if (index == state().consumers_size()) mutable_state().add_consumers()->set_name(name);
+    return index;
+  }
+
   // An empty one if it has no cursor.
   const api::TopicInfo::Consumer& FindConsumer(const std::string& name) const {
     const int index = IndexOf(name);
@@ -311,7 +349,8 @@ void AddTopicActor(App& app) {
   app.Virtual<TopicActor, Internal<api::CreateTopicRequest>, Internal<api::UpdateTopicRequest>,
               Internal<api::DeleteTopicRequest>, Internal<pb::PurgeTopic>, Internal<api::AppendRequest>,
               Internal<pb::KeyedAppend>, Internal<api::CommitCursorRequest>, Internal<api::DeleteConsumerRequest>,
-              Internal<api::DescribeTopicRequest>, Internal<pb::LocateFetch>, Internal<pb::ProbeVersion>>(
+              Internal<api::DescribeTopicRequest>, Internal<pb::LocateFetch>, Internal<pb::ProbeVersion>,
+              Internal<api::CreateFeedRequest>, Internal<actor::v1::Response>, Internal<pb::ResumeFeeds>>(
       kTopicActorType, VirtualOptions{.dispatch = Dispatch()});
 }
 

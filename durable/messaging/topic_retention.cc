@@ -55,6 +55,12 @@ messaging::v1::TopicInfo PublicTopicInfo(messaging::v1::TopicInfo topic) {
   if (index.begin() == topic.first() && index.end() == topic.last() + 1) topic.set_bytes(index.bytes());
   topic.clear_index();
   topic.clear_incarnation();
+  topic.clear_last_feed_epoch();
+  for (messaging::v1::TopicInfo::Consumer& consumer : *topic.mutable_consumers()) {
+    if (!consumer.has_feed()) continue;
+    consumer.mutable_feed()->clear_epoch();
+    consumer.mutable_feed()->clear_busy();
+  }
   return topic;
 }
 

@@ -73,12 +73,13 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
       return Lacks(principal, "needs the permission to write some key in order to use leases");
     case AccessKind::kCall:
       if (!permissions.admin && IsReservedActorType(access.target.substr(0, access.target.find(':')))) {
-        return absl::PermissionDeniedError(absl::StrCat(
-            KeyForPeople(access.target), " is a durable topic or a state pool; use the service for those"));
+        return absl::PermissionDeniedError(KeyForPeople(access.target) + kReservedTypeRemedy);
       }
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the actor ");
     case AccessKind::kCallPrefix:
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call all actors with the prefix ");
+    case AccessKind::kThrottle:
+      return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the rate limiter ");
     case AccessKind::kPublish:
       return permissions.CanPublish(access.target) ? absl::OkStatus() : denied("may not publish to the topic ");
     case AccessKind::kSubscribe:

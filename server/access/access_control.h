@@ -55,7 +55,8 @@ enum class AccessKind {
   kList,
   kWritePrefix,
   kCallPrefix,
-  kLease,  // has no target
+  kThrottle,  // the target is the actor of a rate limiter, which kCall keeps to administrators
+  kLease,     // has no target
   kPublish,
   kSubscribe,
   kDescribeTopic,

@@ -50,7 +50,7 @@ constexpr ReviewedRule kReviewedRules[] = {
     {"/troupe.actor.v1.HostService/", allow::kGranted, "Host"},
     {"/troupe.actor.v1.VirtualActorService/", allow::kMonitor, "ListTypes"},
     {"/troupe.actor.v1.VirtualActorService/", allow::kGranted,
-     "ListVirtualActors DescribeActor GetActorStatus ReadEvents ListDeadLetters"},
+     "ListVirtualActors DescribeActor GetActorStatus ReadEvents ListDeadLetters Throttle"},
     {"/troupe.actor.v1.VirtualActorService/", allow::kGrantedAction, "ReplayDeadLetters DeleteActor"},
     {"/troupe.actor.v1.VirtualActorService/", allow::kAdminAction, "ForgetType"},
     {"/troupe.messaging.v1.PubSubService/", allow::kGranted, "Publish PublishAcked Subscribe"},
@@ -61,7 +61,8 @@ constexpr ReviewedRule kReviewedRules[] = {
      "GetStatus ListMembers GetShardMap DescribeNodes ListEvents"},
     {"/troupe.cluster.v1.ClusterService/", allow::kAdminAction, "ForgetMember"},
     {"/troupe.messaging.v1.DurableTopicService/", allow::kGranted,
-     "CreateTopic UpdateTopic DeleteTopic DescribeTopic Append AppendOnce Fetch CommitCursor DeleteConsumer"},
+     "CreateTopic UpdateTopic DeleteTopic DescribeTopic Append AppendOnce Fetch CommitCursor DeleteConsumer "
+     "CreateFeed"},
     {"/troupe.messaging.v1.DurableTopicService/", allow::kMonitor, "ListTopics"},
     {"/troupe.messaging.v1.StatePoolService/", allow::kGranted,
      "CreateStatePool SetStatePoolQuota DeleteStatePool GetState ListStateKeys UpdateState WatchState"},

@@ -15,7 +15,9 @@
 #include "cluster/transport/event_loop.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/inspect/actor_inspector.h"
+#include "durable/actors/reserved_types.h"
 #include "durable/actors/virtual_runtime.h"
+#include "durable/messaging/rate_limiters.h"
 #include "proto/call_status.h"
 #include "server/api/duplex_method.h"
 #include "server/api/filter_parts.h"
@@ -32,6 +34,9 @@ static CallRouter& ServiceOf(const ApiBackend& api, ServiceTag<CallRouter>) { re
 static ActorService& ServiceOf(const ApiBackend& api, ServiceTag<ActorService>) { return api.node.actor_service(); }
 static ActorInspector ServiceOf(const ApiBackend& api, ServiceTag<ActorInspector>) {
   return {api.node.cluster(), api.node.kv().router(), api.node.virtual_actors()};
+}
+static RateLimiters ServiceOf(const ApiBackend& api, ServiceTag<RateLimiters>) {
+  return {api.node.kv().router(), api.node.virtual_actors()};
 }
 
 namespace {
@@ -80,6 +85,10 @@ absl::Status Authorize(const FilterContext& context, actor1::ReplayDeadLettersRe
 absl::Status Authorize(const FilterContext& context, actor1::DeleteActorRequest& request) {
   ScopeRequestId(context, request, /*reads=*/true);
   return Need(context, AccessKind::kManage, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ThrottleRequest& request) {
+  return NeedForCall(context, AccessKind::kThrottle, absl::StrCat(kLimiterActorType, ":", request.limiter()));
 }
 
 // The switch has no default, so that a new kind of frame does not compile until it has a check.
@@ -236,6 +245,7 @@ ApiService VirtualActorRpcs() {
        HttpBinding{"POST /api/v1/virtual/delete"}},
       {"ForgetType", Unary<&ActorInspector::ForgetType>(), allow::kAdminAction, operating,
        HttpBinding{"POST /api/v1/virtual/forget"}},
+      {"Throttle", Unary<&RateLimiters::Throttle, Authorize>(), allow::kGranted},
   };
   return {"troupe.actor.v1.VirtualActorService", ServiceHealth::kWithStore, rows};
 }

@@ -69,6 +69,11 @@ absl::Status Authorize(const FilterContext& context, messaging1::AppendRequest& 
   return AuthorizeProducer(context, request);
 }
 
+absl::Status Authorize(const FilterContext& context, messaging1::CreateFeedRequest& request) {
+  absl::Status status = NeedForCall(context, AccessKind::kSubscribe, request.topic());
+  return status.ok() ? NeedForCall(context, AccessKind::kCallPrefix, request.actor_type() + ":") : status;
+}
+
 absl::Status Authorize(const FilterContext& context, messaging1::DescribeTopicRequest& request) {
   return NeedForCall(context, AccessKind::kDescribeTopic, request.topic());
 }
@@ -176,6 +181,7 @@ ApiService DurableTopicRpcs() {
       {"Fetch", Unary<ServeFetch, Authorize>(), allow::kGranted, polling},
       {"CommitCursor", Unary<&DurableTopics::CommitCursor, AuthorizeConsumer>(), allow::kGranted},
       {"DeleteConsumer", Unary<&DurableTopics::DeleteConsumer, AuthorizeConsumer>(), allow::kGranted},
+      {"CreateFeed", Unary<&DurableTopics::CreateFeed, Authorize>(), allow::kGranted},
       {"ListTopics", Unary<&DurableTopics::ListTopics>(), allow::kMonitor, reading,
        HttpBinding{"GET /api/v1/messaging/topics", kMonitoringRoutes}},
   };

@@ -19,6 +19,7 @@
 #include "durable/messaging/change_log.h"
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/lag_monitor.h"
+#include "durable/messaging/rate_limiters.h"
 #include "durable/messaging/state_pools.h"
 #include "kvstore/admin/auto_splitter.h"
 #include "kvstore/admin/range_keeper.h"
@@ -128,6 +129,7 @@ std::vector<Problem> WarningsOfLedShards(etcd::EtcdService& keyspaces, const Lag
 App WithReservedTypes(App app) {
   DurableTopics::AddActorType(app);
   StatePools::AddActorType(app);
+  RateLimiters::AddActorType(app);
   return app;
 }
 

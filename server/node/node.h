@@ -108,7 +108,7 @@ struct Env {
   SaveProbation save_probation = [](const Probation&) { return absl::OkStatus(); };
 };
 
-// Adds the actor types of durable topics and state pools, as each node does. Validate the result before starting one.
+// Adds the types of durable/actors/reserved_types.h, as each node does. Validate the result before starting one.
 App WithReservedTypes(App app);
 
 class TroupeNode {

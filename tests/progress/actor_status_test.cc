@@ -1,5 +1,6 @@
 // GetActorStatus: what it reports without a turn, and what waiting costs.
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,10 +18,12 @@ class ActorStatusTest : public OperationsFixture {
       methods { name: "add" } methods { name: "sleep" } })";
   static constexpr uint32_t kLongWaitMs = 15'000;
 
-  Pending<actor::v1::ActorStatus> BeginStatus(const std::string& actor, uint32_t wait_ms) {
+  Pending<actor::v1::ActorStatus> BeginStatus(const std::string& actor, uint32_t wait_ms,
+                                              std::optional<uint64_t> after_version = std::nullopt) {
     actor::v1::GetActorStatusRequest request;
     request.set_actor(actor);
     request.set_wait_ms(wait_ms);
+    if (after_version.has_value()) request.set_after_version(*after_version);
     return BeginInspect(&ActorInspector::GetActorStatus, request, *cluster_.node(via_.empty() ? "n1" : via_));
   }
   absl::StatusOr<actor::v1::ActorStatus> StatusOf(const std::string& actor, uint32_t wait_ms = 0) {
@@ -75,6 +78,28 @@ TEST_F(ActorStatusTest, NoWakeIsLostWheneverTheTurnEnds) {
     cluster_.RunFor(absl::Milliseconds(millis));
     EXPECT_EQ(Summary(actor, kLongWaitMs), "idle queued=0 attempt=0 dead=0 state=1");
   }
+}
+
+TEST_F(ActorStatusTest, AWaitForACommitOutlastsIdlenessAndMissesNoCommit) {
+  Connect("n2", kJobs);
+  const auto first = BeginStatus("job:a", kLongWaitMs, /*after_version=*/0);
+  cluster_.RunFor(absl::Seconds(3));
+  EXPECT_EQ(Summary("job:a", kLongWaitMs), "absent idle queued=0 attempt=0 dead=0 state=");
+  EXPECT_FALSE(first->has_value());
+  Call("job:a", "add", "1");
+  EXPECT_EQ(Summary(first), "idle queued=0 attempt=0 dead=0 state=1");
+  for (int millis = 0; millis < 30; ++millis) {
+    const uint64_t version = StatusOf("job:a").value().version();
+    const auto added = Begin(MethodCall("job:a", "add", "1"));
+    cluster_.RunFor(absl::Milliseconds(millis));
+    EXPECT_THAT(Summary(BeginStatus("job:a", kLongWaitMs, version)),
+                testing::EndsWith(absl::StrCat("state=", millis + 2)));
+    Await(added);
+  }
+  const uint64_t version = StatusOf("job:a").value().version();
+  const Instant began = cluster_.Now();
+  EXPECT_EQ(cluster_.Await(BeginStatus("job:a", /*wait_ms=*/2000, version)).value().version(), version);
+  EXPECT_GE(cluster_.Now() - began, absl::Seconds(2));
 }
 
 TEST_F(ActorStatusTest, TenThousandWaitersCostNoReadsOrWrites) {

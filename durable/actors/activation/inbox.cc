@@ -318,8 +318,10 @@ void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, cons
   pb::ActorQueue& status = queue_.mutable_status();
   status.clear_starts();
   status.clear_blocked();
+  status.set_booking(turn.booking());
   const bool for_load = std::exchange(ask_delayed_, false) && IsTransientCode(error.code()) &&
                         turn.retry().max_attempts() != 1 && status.deferrals() < kMaxStalls;
+  if (!turn.booking().empty()) return WaitForRateLimit(error, turn, now);
   if (turn.retry_after_ms() != 0 || for_load) {
     const Duration pause = turn.retry_after_ms() != 0 ? absl::Milliseconds(turn.retry_after_ms())
                                                       : LoadBackoff(record_.name(), status.deferrals());
@@ -337,6 +339,21 @@ void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, cons
   const bool hopeless = turn.invalid_result() && status.failures() >= kMaxTurnAttempts;
   if (!pause.has_value() || hopeless || (queue_.front().has_tag() && IsFinalError(error))) return GiveUp(error, now);
   Pause(error, *pause, now);
+}
+
+// Unlike Pause, this leaves `retrying_since_ms` as it is, so a long wait causes no warning.
+void Inbox::WaitForRateLimit(const absl::Status& reason, const pb::TurnResult& turn, const ActorTime& now) {
+  const Duration pause = std::clamp(absl::Milliseconds(turn.retry_after_ms()), kMinReminderInterval, kMaxRetryPause);
+  pb::ActorQueue& status = queue_.mutable_status();
+  // A deferral lets asks pass the inbox, and lets an operator skip the message.
+  status.set_deferrals(std::max<uint32_t>(status.deferrals(), 1));
+  // The wait does not count towards the retry policy's duration, but the failures before it still do.
+  if (status.failing_since_ms() != 0) {
+    status.set_failing_since_ms(status.failing_since_ms() + absl::ToInt64Milliseconds(pause));
+  }
+  start_batch_ = 0;
+  NoteError(reason);
+  status.set_retry_ms(now.After(pause));
 }
 
 void Inbox::OnStalled(const absl::Status& error, const ActorTime& now) {

@@ -73,6 +73,8 @@ class Inbox {
   bool start_counted() const { return start_batch_ != 0; }
   // Returns whether it had no start left.
   bool GiveUpSuspect(const ActorTime& now);
+  // For a first message that has arrived with an error, because its sender knew that no handler could decode it.
+  void GiveUpInvalid(const ActorTime& now) { GiveUp(absl::InvalidArgumentError(queue_.front().error()), now); }
   // Returns whether that is committed.
   bool CountStart();
   // Takes back a counted start that has not happened, if there is one.
@@ -116,6 +118,7 @@ class Inbox {
   absl::Status AdmitMessages(uint32_t capacity = 0);
   absl::Status AdmitDelivery(const pb::OwnerCall& delivery);
   void Pause(const absl::Status& error, Duration pause, const ActorTime& now);
+  void WaitForRateLimit(const absl::Status& reason, const pb::TurnResult& turn, const ActorTime& now);
   void NoteError(const absl::Status& error);
   void GiveUp(const absl::Status& error, const ActorTime& now);
   void Remove(uint64_t sequence);

@@ -232,6 +232,10 @@ void TurnRunner::SelectTurns(Batch& batch, pb::TurnBatch& wire, const ActorTime&
 
 bool TurnRunner::SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::TurnBatch& wire, const ActorTime& now) {
   if (!record_.commits().IsCommitted(item.batch)) return false;
+  if (!item.message.error().empty()) {
+    if (batch.turns.empty()) inbox_.GiveUpInvalid(now);
+    return false;
+  }
   const bool suspect = inbox_.IsSuspect(item.message.sequence());
   batch.only_waits = batch.turns.empty() && AwaitsAbandonedRun({true, item.message.sequence()});
   if (suspect && !batch.only_waits) {
@@ -246,7 +250,9 @@ bool TurnRunner::SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::
     if (!inbox_.CountStart()) return false;
     wire.set_start_counted(true);
   }
-  *wire.add_turns() = TurnOfQueued(item.message, inbox_.NextAttempt(item.message.sequence()));
+  pb::TurnBatch::Turn& turn = *wire.add_turns();
+  turn = TurnOfQueued(item.message, inbox_.NextAttempt(item.message.sequence()));
+  if (turn.sequence() == inbox_.queue().front().sequence()) turn.set_booking(inbox_.queue().status().booking());
   batch.turns.push_back({true, item.message.sequence()});
   return !suspect && !batch.only_waits;
 }

@@ -35,7 +35,7 @@ size_t WaitingCall::BytesOf(const pb::OwnerCall& call) {
   return payload + call.call().traceparent().size() + call.call().tracestate().size();
 }
 
-// The handlers of topics and state pools have no effects outside their turn.
+// The handlers of the reserved types have no effects outside their turn.
 bool WaitingCall::HandlerMayHaveRun() const {
   return possible_starts > 0 && call.durable() && !IsReservedActorType(TypeOfActor(call.call().actor()));
 }

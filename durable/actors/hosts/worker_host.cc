@@ -253,9 +253,10 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
     running.collected_bytes += turn.ByteSizeLong();
     if (turn.deletes_state() || turn.has_state()) instance.state = turn.state();
     const bool failed = turn.outcome().has_failure();
+    const bool throttled = !turn.booking().empty();
     if (!progress.Add(std::move(turn), now)) return false;
     ++type.stats.turns;
-    if (failed) ++type.stats.failed_turns;
+    if (failed && !throttled) ++type.stats.failed_turns;
     if (!failed && passivates) running.passivates = true;
     // The worker's later turns may have seen the state of one that was denied or rejected, and the next message of an
     // inbox must wait for this one. Only a durable turn may run again.

@@ -67,8 +67,7 @@ absl::Status HandlerError(const InvocationResult::Turn& turn) {
 absl::Status SetWorkerCall(actor::v1::Call& call, InvocationResult::Send& send) {
   // Their messages are internal, so they would accept one from an actor without their services' checks.
   if (IsReservedActorType(TypeOfActor(send.actor()))) {
-    return ApplicationFailure(absl::PermissionDeniedError(
-        absl::StrCat(QuotedExcerpt(send.actor()), " is a durable topic or a state pool; use the service for those")));
+    return ApplicationFailure(absl::PermissionDeniedError(QuotedExcerpt(send.actor()) + kReservedTypeRemedy));
   }
   call.set_actor(send.actor());
   return SetJsonPayload(call, send.method(), std::move(*send.mutable_json()));
@@ -275,6 +274,7 @@ actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnB
   *sent.mutable_callers() = turn.callers();
   sent.set_read_only(turn.read_only());
   sent.set_attempt(AttemptOf(turn));
+  if (turn.sequence() != 0) sent.set_booking(turn.booking());
   sent.set_reminder(turn.reminder());
   sent.set_missed_ticks(turn.missed_ticks());
   SetTraceContext(sent, TraceContextOf(turn.call()));
@@ -292,6 +292,7 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
     result.set_undecodable(turn.undecodable());
     result.set_invalid_result(turn.invalid_result());
     turn.no_retry() ? result.mutable_retry()->set_max_attempts(1) : result.set_retry_after_ms(turn.retry_after_ms());
+    if (result.retry_after_ms() != 0 && turn.booking().size() <= kMaxBookingBytes) result.set_booking(turn.booking());
     return result;
   }
   if (turn.reply_json().size() > kMaxCallPayloadBytes) {

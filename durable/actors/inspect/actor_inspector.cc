@@ -60,6 +60,7 @@ void ActorInspector::GetActorStatus(const actor::v1::GetActorStatusRequest& requ
   timeout = TimeoutOf(timeout == absl::InfiniteDuration() ? wait + kDefaultTimeout : timeout);
   actor::v1::GetActorStatusRequest bounded;
   bounded.set_actor(request.actor());
+  if (request.has_after_version()) bounded.set_after_version(request.after_version());
   bounded.set_wait_ms(static_cast<uint32_t>(
       absl::ToInt64Milliseconds(std::clamp(kStatusWaitShare * timeout, absl::ZeroDuration(), wait))));
   Run(bounded, timeout, Holding<actor::v1::ActorStatus>(std::move(place), std::move(done)));

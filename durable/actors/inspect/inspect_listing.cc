@@ -18,7 +18,7 @@
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/inspect/inspection.h"
-#include "durable/actors/inspect/type_reporter.h"
+#include "durable/actors/owner/cluster_counts.h"
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
 
@@ -167,7 +167,8 @@ Task<SummaryPage> SummarizeCounted(Inspection inspection, api::ListVirtualActors
 // the type has one.
 Task<SummaryPage> SummarizeCandidates(Inspection inspection, api::ListVirtualActorsRequest request, std::string last) {
   Future<ClusterCounts> counting = inspection.runtime.runner().Start(
-      TypeReporter::CountAll(inspection.runtime, inspection.HostTimeout()), inspection.deadline);
+      CountActorsOfCluster(inspection.cluster, inspection.runtime.router(), inspection.HostTimeout()),
+      inspection.deadline);
   absl::StatusOr<SummaryPage> page = co_await SummarizeCounted(inspection, request, last);
   if (!page.ok()) co_return page.status();
   absl::StatusOr<ClusterCounts> counts = co_await std::move(counting);

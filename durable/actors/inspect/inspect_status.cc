@@ -1,4 +1,4 @@
-// Reports an actor's status, and waits until it is idle.
+// Reports an actor's status, and waits until it is idle or has committed.
 //
 // The owner says what is in progress, and a linearizable read then gives the rest. In this order, work that the owner
 // no longer has is in the rows. The state is read by the node that serves the client, within its memory for reads, and
@@ -190,20 +190,23 @@ Task<api::ActorStatus> Inspect(Inspection inspection, api::GetActorStatusRequest
                                             " is not durable, so it has no status; ask it instead");
   }
   const Instant wait_end = inspection.Now() + absl::Milliseconds(request.wait_ms());
+  const bool awaits_commit =
+      request.has_after_version() && inspection.router.routes().shared_map()->version >= kCommitWaitVersion;
+  const pb::OwnerCall::Kind wait = awaits_commit ? pb::OwnerCall::AWAIT_COMMIT : pb::OwnerCall::AWAIT_IDLE;
   while (true) {
-    uint64_t version_with_work = 0;
+    uint64_t seen_version = 0;
     {
       absl::StatusOr<StatusReading> reading = co_await ReadActorStatus(inspection, name);
       if (!reading.ok()) co_return reading.status();
-      if (reading->status.idle() || inspection.Now() >= wait_end) {
+      const bool done = awaits_commit ? reading->status.version() != request.after_version() : reading->status.idle();
+      if (done || inspection.Now() >= wait_end) {
         co_await AddJsonToStatus(inspection, reading->status);
         co_return std::move(reading->status);
       }
-      if (reading->has_stored_work) version_with_work = reading->status.version();
+      if (awaits_commit || reading->has_stored_work) seen_version = reading->status.version();
     }
     inspection.memory->reservation = nullptr;
-    const CallResult woken =
-        co_await AskOwnerAbout(inspection, name, pb::OwnerCall::AWAIT_IDLE, wait_end, version_with_work);
+    const CallResult woken = co_await AskOwnerAbout(inspection, name, wait, wait_end, seen_version);
     // The wait ends by timing out. If the owner cannot be reached, the next reading says so.
     if (absl::IsResourceExhausted(woken.status())) co_return StatusFailure(woken.status());
   }

@@ -12,6 +12,7 @@
 #include "durable/actors/hosts/catalog_sync.h"
 #include "durable/actors/inspect/inspection.h"
 #include "durable/actors/inspect/type_reporter.h"
+#include "durable/actors/owner/cluster_counts.h"
 #include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
@@ -20,8 +21,8 @@ Task<actor::v1::ListTypesResponse> Inspect(Inspection inspection, actor::v1::Lis
   const Duration timeout = inspection.HostTimeout();
   const TypeCatalog& catalog = inspection.runtime.hosts().catalog();
   Future<void> reload = catalog.Reload(timeout);
-  Future<ClusterCounts> counting =
-      inspection.runtime.runner().Start(TypeReporter::CountAll(inspection.runtime, timeout), inspection.deadline);
+  Future<ClusterCounts> counting = inspection.runtime.runner().Start(
+      CountActorsOfCluster(inspection.cluster, inspection.runtime.router(), timeout), inspection.deadline);
   absl::StatusOr<actor::v1::ListTypesResponse> response = co_await TypeReporter::AskAll(inspection.cluster, timeout);
   if (!response.ok()) co_return response.status();
   absl::StatusOr<ClusterCounts> counts = co_await std::move(counting);

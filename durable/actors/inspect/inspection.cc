@@ -21,8 +21,7 @@ constexpr size_t kMaxInspectedJsonBytes = 2 << 20;
 constexpr Duration kMaxHostWait = absl::Seconds(2);
 
 absl::Status ReservedTypeError(const std::string& name) {
-  return absl::InvalidArgumentError(
-      absl::StrCat(QuotedExcerpt(name), " is a durable topic or a state pool; use the service for those"));
+  return absl::InvalidArgumentError(QuotedExcerpt(name) + kReservedTypeRemedy);
 }
 
 }  // namespace

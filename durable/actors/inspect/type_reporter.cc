@@ -8,9 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "durable/actors/hosts/actor_instance.h"
-#include "durable/actors/hosts/virtual_endpoint.h"
 #include "durable/actors/hosts/worker_turns.h"
-#include "durable/actors/owner/shard_census.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/virtual_runtime.h"
 
@@ -84,36 +82,6 @@ Task<ListTypesResponse> TypeReporter::AskAll(Cluster& cluster, Duration timeout)
   }
   for (auto& [name, type] : types) *response.add_types() = std::move(type);
   co_return response;
-}
-
-Task<ClusterCounts> TypeReporter::CountAll(VirtualRuntime& runtime, Duration timeout) {
-  Cluster& cluster = runtime.cluster();
-  std::vector<Future<pb::NodeCounts>> reports;
-  for (const swim::Member& member : cluster.Members()) {
-    const auto endpoint = cluster.Lookup<VirtualEndpoint>(CountingEndpointName(member.node.name));
-    if (endpoint.ok()) reports.push_back(endpoint->Ask(pb::CountActors(), timeout));
-  }
-  ClusterCounts counts;
-  // A deposed leader may not know yet.
-  std::map<uint32_t, pb::ShardCounts> newest;
-  for (Future<pb::NodeCounts>& pending : reports) {
-    absl::StatusOr<pb::NodeCounts> report = co_await std::move(pending);
-    if (!report.ok()) continue;
-    for (const pb::StalledWorker& worker : report->stalled_workers()) counts.stalled_workers.push_back(worker);
-    for (pb::ShardCounts& shard : *report->mutable_shards()) {
-      if (pb::ShardCounts& known = newest[shard.shard()]; shard.term() >= known.term()) known.Swap(&shard);
-    }
-  }
-  // Only the shards of one map count, since a parent has the same actors as its children.
-  const ShardMap map = runtime.router().shard_map();
-  int complete = 0;
-  for (const auto& [id, shard] : newest) {
-    if (!map.IsLive(id)) continue;
-    AddShardCounts(shard, counts.by_type);
-    complete += shard.complete() ? 1 : 0;
-  }
-  counts.complete = complete == map.size();
-  co_return counts;
 }
 
 ListTypesResponse TypeReporter::Handle(ListTypesHere, Context&) {

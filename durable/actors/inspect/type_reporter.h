@@ -3,10 +3,8 @@
 #ifndef TROUPE_DURABLE_ACTORS_INSPECT_TYPE_REPORTER_H_
 #define TROUPE_DURABLE_ACTORS_INSPECT_TYPE_REPORTER_H_
 
-#include <map>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "actor/actor.h"
 #include "cluster/cluster.h"
@@ -19,12 +17,6 @@ class VirtualRuntime;
 
 namespace durable {
 
-struct ClusterCounts {
-  std::map<std::string, pb::TypeCounts> by_type;
-  std::vector<pb::StalledWorker> stalled_workers;
-  bool complete = false;  // every shard was counted in full
-};
-
 struct ListTypesHere {
   using Result = actor::v1::ListTypesResponse;
 };
@@ -36,8 +28,6 @@ class TypeReporter : public Actor<TypeReporter> {
   static void Start(Cluster& cluster, VirtualRuntime& runtime);
   // Asks all nodes at once, and merges the reports that arrive in time.
   static Task<actor::v1::ListTypesResponse> AskAll(Cluster& cluster, Duration timeout);
-  // The same for the counts of the shards that they lead.
-  static Task<ClusterCounts> CountAll(VirtualRuntime& runtime, Duration timeout);
 
   TypeReporter(std::string node, VirtualRuntime* runtime) : node_(std::move(node)), runtime_(*runtime) {}
 

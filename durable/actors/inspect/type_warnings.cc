@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cluster/app/call_error.h"
-#include "durable/actors/inspect/type_reporter.h"
+#include "durable/actors/owner/cluster_counts.h"
 #include "durable/actors/owner/shard_census.h"
 #include "durable/actors/virtual_runtime.h"
 #include "support/text.h"
@@ -116,7 +116,8 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
 }
 
 Task<std::vector<Problem>> CollectTypeWarnings(VirtualRuntime& runtime, Duration timeout) {
-  const absl::StatusOr<ClusterCounts> counts = co_await TypeReporter::CountAll(runtime, timeout);
+  const absl::StatusOr<ClusterCounts> counts =
+      co_await CountActorsOfCluster(runtime.cluster(), runtime.router(), timeout);
   if (!counts.ok()) co_return counts.status();
   co_return WarningsOf(*counts, runtime.hosts());
 }

@@ -12,6 +12,7 @@
 #include "cluster/remote/wire_format.h"
 #include "cluster/tracing/tracer.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/hosts/actor_instance.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "kvstore/keyspace/request_id.h"
 #include "kvstore/service/router.h"
@@ -102,6 +103,27 @@ absl::Status CheckDeclaredMethod(const HostDirectory& hosts, const pb::OwnerCall
   return Undelivered(CallError::UNKNOWN_MESSAGE,
                      absl::StrCat(call.actor(), " has no message ", QuotedExcerpt(call.message()),
                                   ": its type's last worker accepted ", absl::StrJoin(methods, ", ", name)));
+}
+
+absl::Status CheckPublicMethod(const HostDirectory& hosts, const std::string& type, const std::string& method) {
+  const absl::StatusOr<bool> is_durable = hosts.IsDurable(type);
+  if (is_durable.ok() && !*is_durable) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the actor type ", type, " is not durable, so it has no inboxes"));
+  }
+  const VirtualType* const local = hosts.FindLocal(type);
+  const std::optional<pb::TypeDeclaration> declared = hosts.catalog().Get(type);
+  if (local == nullptr && !declared.has_value()) {
+    return absl::FailedPreconditionError(absl::StrCat("no worker or node has declared the actor type ", type));
+  }
+  const auto methods = local != nullptr ? DescribePublicMessages(*local) : declared->messages();
+  const bool in_workers = local == nullptr && declared->in_workers();
+  for (const actor::v1::MessageType& offered : methods) {
+    // A C++ actor also accepts a message's name without its package.
+    if (offered.name() == method || (!in_workers && offered.name().ends_with("." + method))) return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat("the actor type ", type, " has no public method ", QuotedExcerpt(method)));
 }
 
 absl::Status CheckQueuedPayload(const actor::v1::Call& call) {

@@ -29,6 +29,8 @@ absl::Status PrepareUserMessage(const HostDirectory& hosts, pb::OwnerCall& call)
 absl::Status CheckDurableCall(const pb::OwnerCall& owner_call);
 // For a client's tell that no host has checked. A declaration lists the methods of a type's last worker.
 absl::Status CheckDeclaredMethod(const HostDirectory& hosts, const pb::OwnerCall& tell);
+// Whether clients may send this method to the actors of a durable type, by its declaration. The error has no CallError.
+absl::Status CheckPublicMethod(const HostDirectory& hosts, const std::string& type, const std::string& method);
 // The size limit for a message that an inbox must store.
 absl::Status CheckQueuedPayload(const actor::v1::Call& call);
 // Router::CheckClusterVersion with the error of a call.

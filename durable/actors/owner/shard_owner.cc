@@ -12,6 +12,7 @@
 #include "durable/actors/hosts/turn_spans.h"
 #include "durable/actors/owner/tell_sender.h"
 #include "durable/actors/owner/virtual_router.h"
+#include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
@@ -60,7 +61,9 @@ void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Con
   if (!*leads_) return reply(NotOwnerError());
   table_.AdoptDirect(call.call().actor());
   if (call.kind() == pb::OwnerCall::ACTIVITY) return reply(ReportActivity(call.call().actor(), context));
-  if (call.kind() == pb::OwnerCall::AWAIT_IDLE) return AwaitIdle(call, std::move(reply), context);
+  if (call.kind() == pb::OwnerCall::AWAIT_IDLE || call.kind() == pb::OwnerCall::AWAIT_COMMIT) {
+    return AwaitStatusChange(call, std::move(reply), context);
+  }
   if (call.kind() == pb::OwnerCall::PAUSE || call.kind() == pb::OwnerCall::RESUME) {
     context.self().Forward(GateCall{std::move(call)}, std::move(reply));
     return;
@@ -118,7 +121,10 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   const OwnerSettings& settings = table_.settings();
   const bool backlogged = durable && actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open();
   ActorConditions conditions{shortage_, hosts, backlogged, !*leads_};
-  if (!congestion_.empty()) conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());
+  // One subject with a full inbox must not make a topic refuse appends. A feed pauses by its type's backlog instead.
+  if (!congestion_.empty() && !IsReservedActorType(type)) {
+    conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());
+  }
   Activation::Output output = actor->activation.Advance(now, conditions);
   if (Invariants::enabled()) actor->activation.CheckInvariants(now);
   SetStage(*actor, actor->activation.stage(now));
@@ -134,7 +140,7 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
     env_.tells.Send(actor->name(), std::move(tell), actor->activation.record().stats());
   }
   if (output.wake_ms != 0) Handle(DueChanged{{ActorKeys(actor->name()).Due(output.wake_ms)}}, context);
-  waiters_.ReleaseIfIdle(actor->activation, now);
+  waiters_.Check(actor->activation, now);
   if (actor->activation.idle(now)) {
     if (actor->activation.overdue(now) && actor->stage != InboxStage::kInBacklog)
       ArrangeWake(*actor, hosts, now, context);

@@ -29,9 +29,9 @@
 #include "durable/actors/owner/delivery_gate.h"
 #include "durable/actors/owner/due_window.h"
 #include "durable/actors/owner/full_actors.h"
-#include "durable/actors/owner/idle_waiters.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/shard_census.h"
+#include "durable/actors/owner/status_waiters.h"
 #include "durable/actors/wire_messages.h"
 #include "kvstore/keyspace/limit_scale.h"
 
@@ -143,7 +143,7 @@ class ShardOwner : public Actor<ShardOwner> {
 
   // shard_owner_status.cc
   actor::v1::Reply ReportActivity(const std::string& name, Context& context) const;
-  void AwaitIdle(const pb::OwnerCall& call, Reply<actor::v1::Reply> reply, Context& context);
+  void AwaitStatusChange(const pb::OwnerCall& call, Reply<actor::v1::Reply> reply, Context& context);
   void SweepWaiters(Context& context);
 
   const OwnerEnv& env_;
@@ -160,7 +160,7 @@ class ShardOwner : public Actor<ShardOwner> {
   size_t waking_ = 0;
   std::map<std::string, Backlog, std::less<>> backlogs_;  // by type
   Congestion congestion_{scale_};
-  IdleWaiters waiters_{env_.stats, scale_};
+  StatusWaiters waiters_{env_.stats, scale_};
   size_t waiter_reads_ = 0;
   // The types of which some actors wait for a change of these hosts.
   std::map<std::string, HostsVersion> awaited_hosts_;

@@ -1,4 +1,5 @@
 // The owner's part of GetActorStatus. It loads no actor, so it also works at the limit of busy ones.
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -29,25 +30,28 @@ actor::v1::Reply ShardOwner::ReportActivity(const std::string& name, Context& co
   return reply;
 }
 
-// An actor finishes work only while it is busy, and Advance then releases its waiters. So all that needs a check is
-// whether it has finished since the caller read its head.
-void ShardOwner::AwaitIdle(const pb::OwnerCall& call, Reply<actor::v1::Reply> reply, Context& context) {
+// An actor commits only while it is busy, and Advance then checks its waiters. So all that needs a check here is
+// whether it has committed since the caller read its head.
+void ShardOwner::AwaitStatusChange(const pb::OwnerCall& call, Reply<actor::v1::Reply> reply, Context& context) {
   const std::string& name = call.call().actor();
-  const bool is_first = !waiters_.contains(name);
-  waiters_.Add(name, std::move(reply));
+  const bool awaits_commit = call.kind() == pb::OwnerCall::AWAIT_COMMIT;
+  const bool is_first =
+      waiters_.Add(name, awaits_commit ? std::optional(call.number()) : std::nullopt, std::move(reply));
   if (!sweeps_waiters_) SweepWaiters(context);
   if (!is_first) return;
   if (const auto busy = table_.busy().find(name); busy != table_.busy().end()) {
-    return waiters_.ReleaseIfIdle(busy->second->activation, TimeOf(context));
+    return waiters_.Check(busy->second->activation, TimeOf(context));
   }
-  if (call.number() == 0 || waiter_reads_ >= kMaxWaiterReads * scale_.requests) return waiters_.Release(name);
+  const bool calls_have_ended = !awaits_commit && call.number() == 0;
+  if (calls_have_ended || waiter_reads_ >= kMaxWaiterReads * scale_.requests) return waiters_.Release(name);
   ++waiter_reads_;
   ReadKey read{.key = ActorKeys(name).Head(), .max_value_bytes = 0, .kind = SystemKind::kActor};
   context.Then(env_.router.Read(std::move(read), kDefaultTimeout),
                [this, name, version = call.number()](const absl::StatusOr<KeyReading>& head) {
                  --waiter_reads_;
-                 if (!head.ok() || !head->record.has_value() || head->record->version != version)
+                 if (!head.ok() || (head->record.has_value() ? head->record->version : 0) != version) {
                    waiters_.Release(name);
+                 }
                });
 }
 

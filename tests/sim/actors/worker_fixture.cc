@@ -84,6 +84,7 @@ void FakeWorker::Continue(const std::shared_ptr<Run>& run) {
   ++turns;
   if (turn.read_only()) ++read_only_turns;
   traceparents.push_back(turn.traceparent());
+  bookings.push_back(turn.has_booking() ? std::optional(turn.booking()) : std::nullopt);
   const auto finish = [this, run](InvocationResult::Turn done) {
     if (done.code() == 0 && !done.state_json().empty()) run->state = done.state_json();
     if (done.reply_json().empty()) done.set_reply_json(run->state.substr(0, 20));

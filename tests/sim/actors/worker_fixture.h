@@ -58,6 +58,7 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
   std::optional<absl::Status> ended;
   std::set<uint64_t> instances;  // that are not passivated
   std::vector<std::string> traceparents;
+  std::vector<std::optional<std::string>> bookings;
   std::vector<std::string> notes;  // "SENDER JSON"
 
  private:

@@ -1,0 +1,42 @@
+#include "durable/actors/owner/cluster_counts.h"
+
+#include <cstdint>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "durable/actors/hosts/virtual_endpoint.h"
+#include "durable/actors/owner/shard_census.h"
+#include "durable/actors/owner/virtual_router.h"
+
+namespace troupe::durable {
+
+Task<ClusterCounts> CountActorsOfCluster(Cluster& cluster, const VirtualRouter& router, Duration timeout) {
+  std::vector<Future<pb::NodeCounts>> reports;
+  for (const swim::Member& member : cluster.Members()) {
+    const auto endpoint = cluster.Lookup<VirtualEndpoint>(CountingEndpointName(member.node.name));
+    if (endpoint.ok()) reports.push_back(endpoint->Ask(pb::CountActors(), timeout));
+  }
+  ClusterCounts counts;
+  // A deposed leader may not know yet.
+  std::map<uint32_t, pb::ShardCounts> newest;
+  for (Future<pb::NodeCounts>& pending : reports) {
+    absl::StatusOr<pb::NodeCounts> report = co_await std::move(pending);
+    if (!report.ok()) continue;
+    for (const pb::StalledWorker& worker : report->stalled_workers()) counts.stalled_workers.push_back(worker);
+    for (pb::ShardCounts& shard : *report->mutable_shards()) {
+      if (pb::ShardCounts& known = newest[shard.shard()]; shard.term() >= known.term()) known.Swap(&shard);
+    }
+  }
+  // Only the shards of one map count, since a parent has the same actors as its children.
+  const ShardMap map = router.shard_map();
+  int complete = 0;
+  for (const auto& [id, shard] : newest) {
+    if (!map.IsLive(id)) continue;
+    AddShardCounts(shard, counts.by_type);
+    complete += shard.complete() ? 1 : 0;
+  }
+  counts.complete = complete == map.size();
+  co_return counts;
+}
+
+}  // namespace troupe::durable

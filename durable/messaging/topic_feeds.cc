@@ -1,0 +1,92 @@
+#include "durable/messaging/topic_feeds.h"
+
+#include <algorithm>
+
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "durable/messaging/feed_actor.h"
+#include "troupe/internal/v1/messaging_actors.pb.h"
+
+namespace troupe {
+namespace {
+
+constexpr char kResumeFeedsReminder[] = "feeds";
+constexpr Duration kFeedRetryPause = absl::Seconds(2);
+
+}  // namespace
+
+absl::StatusOr<bool> TopicFeeds::Create(Topic::Consumer& consumer, const messaging::v1::CreateFeedRequest& request) {
+  if (consumer.has_feed()) {
+    const Topic::Feed& feed = consumer.feed();
+    if (feed.actor_type() == request.actor_type() && feed.method() == request.method()) return false;
+    return absl::AlreadyExistsError(absl::StrCat("the consumer ", QuotedExcerpt(consumer.name()),
+                                                 " already feeds the method ", QuotedExcerpt(feed.method()), " of ",
+                                                 feed.actor_type(), ": delete that consumer, or use another name"));
+  }
+  if (std::ranges::count_if(topic_.consumers(), &Topic::Consumer::has_feed) >= kMaxFeeds) {
+    return absl::OutOfRangeError(
+        absl::StrCat("a topic has at most ", kMaxFeeds, " feeds: delete the consumers of those that are unused"));
+  }
+  consumer.mutable_feed()->set_actor_type(request.actor_type());
+  consumer.mutable_feed()->set_method(request.method());
+  BeginEpoch(consumer);
+  return true;
+}
+
+void TopicFeeds::OnAppended() {
+  for (Topic::Consumer& consumer : *topic_.mutable_consumers()) {
+    if (consumer.feed().paused().empty()) RequestPageIfBehind(consumer);
+  }
+}
+
+void TopicFeeds::OnAdvanced(Topic::Consumer& consumer) { RequestPageIfBehind(consumer); }
+
+void TopicFeeds::OnRewound(Topic::Consumer& consumer) {
+  if (consumer.has_feed()) BeginEpoch(consumer);
+}
+
+void TopicFeeds::OnResponse(const actor::v1::Response& response) {
+  for (Topic::Consumer& consumer : *topic_.mutable_consumers()) {
+    if (!consumer.has_feed() || consumer.feed().epoch() != response.tag()) continue;
+    Topic::Feed& feed = *consumer.mutable_feed();
+    feed.set_busy(false);
+    internal::v1::FedPage fed;
+    if (response.code() != 0 || !fed.ParseFromString(response.reply().protobuf())) {
+      feed.set_paused(response.error().empty() ? "its last attempt has failed" : response.error());
+      return context_.RemindAfter(kResumeFeedsReminder, kFeedRetryPause, internal::v1::ResumeFeeds());
+    }
+    feed.clear_paused();
+    // A client may have moved the cursor further meanwhile.
+    consumer.set_next(std::max(consumer.next(), fed.next()));
+    RequestPageIfBehind(consumer);
+  }
+}
+
+void TopicFeeds::ResumePaused() {
+  for (Topic::Consumer& consumer : *topic_.mutable_consumers()) RequestPageIfBehind(consumer);
+}
+
+void TopicFeeds::BeginEpoch(Topic::Consumer& consumer) {
+  // The state is lost some time after the topic's deletion, and the version may go back with a restore.
+  topic_.set_last_feed_epoch(std::max(topic_.last_feed_epoch() + 1, context_.version()));
+  consumer.mutable_feed()->set_epoch(topic_.last_feed_epoch());
+  consumer.mutable_feed()->set_busy(false);
+  RequestPageIfBehind(consumer);
+}
+
+void TopicFeeds::RequestPageIfBehind(Topic::Consumer& consumer) {
+  if (!consumer.has_feed() || consumer.feed().busy()) return;
+  Topic::Feed& feed = *consumer.mutable_feed();
+  if (consumer.next() > topic_.last()) return feed.clear_paused();
+  internal::v1::FeedPage page;
+  page.set_topic(topic_.topic());
+  page.set_next(consumer.next());
+  page.set_last(topic_.last());
+  page.set_actor_type(feed.actor_type());
+  page.set_method(feed.method());
+  context_.Request(FeedActorName(topic_.topic(), consumer.name()), page, feed.epoch());
+  feed.set_busy(true);
+}
+
+}  // namespace troupe

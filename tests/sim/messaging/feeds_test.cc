@@ -1,0 +1,196 @@
+// Feeds from a durable topic to the actors of fake workers, on three simulated nodes.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/messaging/durable_topics.h"
+#include "tests/sim/actors/operations_fixture.h"
+#include "tests/sim/messaging/messaging_fixture.h"
+
+namespace troupe::sim::durable_messaging {
+namespace {
+
+using ::testing::Contains;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+constexpr char kSinks[] = R"(concurrency: 8 types { name: "sink" durable: true methods { name: "add" }
+    methods { name: "note" } methods { name: "script" } methods { name: "hidden" internal: true } })";
+
+class FeedTest : public OperationsFixture {
+ protected:
+  using Records = std::vector<std::pair<std::string, std::string>>;  // subjects and data
+
+  void SetUp() override {
+    OperationsFixture::SetUp();
+    ASSERT_EQ(OnTopic(&DurableTopics::CreateTopic), "created: true");
+  }
+
+  template <typename Request, typename Response>
+  using TopicMethod = void (DurableTopics::*)(const Request&, Duration, Done<Response>) const;
+
+  template <typename Request, typename Response>
+  absl::StatusOr<Response> Send(TopicMethod<Request, Response> method, Request request) {
+    request.set_topic("t");
+    Pending<Response> response;
+    (cluster_.AnyNode().durable_topics().*method)(request, kMessagingTimeout, ActorCluster::Into(response));
+    return cluster_.Await(response);
+  }
+  template <typename Request, typename Response>
+  std::string OnTopic(TopicMethod<Request, Response> method, const std::string& request = "") {
+    return TextOf(Send(method, FromText<Request>(request)));
+  }
+
+  std::string Feed(const std::string& method, const std::string& type = "sink") {
+    return OnTopic(&DurableTopics::CreateFeed,
+                   absl::StrCat("consumer: 'c' actor_type: '", type, "' method: '", method, "'"));
+  }
+  void Append(const Records& records) {
+    api::AppendRequest request;
+    for (const auto& [subject, data] : records) {
+      api::StoredMessage& message = *request.add_messages();
+      message.set_subject(subject);
+      message.set_data(data);
+    }
+    ASSERT_EQ(Send(&DurableTopics::Append, request).status(), absl::OkStatus());
+  }
+  api::TopicInfo::Consumer Consumer() {
+    return Send(&DurableTopics::DescribeTopic, api::DescribeTopicRequest()).value().consumers(0);
+  }
+  std::string StateOf(const std::string& actor) { return Head(actor).state().protobuf(); }
+  std::string AwaitState(const std::string& actor, const std::string& expected) {
+    cluster_.Eventually([&] { return StateOf(actor) == expected; }, absl::Seconds(90));
+    return StateOf(actor);
+  }
+};
+
+TEST_F(FeedTest, EachMessageGoesToTheActorOfItsSubjectInOrder) {
+  const FakeWorker& worker = Connect("n2", kSinks);
+  Append({{"a", "1"}, {"a", "2"}});
+  EXPECT_EQ(Feed("note"), "created: true");
+  EXPECT_EQ(Feed("note"), "");
+  EXPECT_EQ(Feed("add"), "ALREADY_EXISTS");
+  Append({{"a", "3"}, {"a", ""}});
+  EXPECT_EQ(AwaitState("sink:a", "4"), "4");
+  EXPECT_THAT(worker.notes,
+              ElementsAre("troupe.feed:t*c 1", "troupe.feed:t*c 2", "troupe.feed:t*c 3", "troupe.feed:t*c "));
+  Append({{"", "5"}, {"no\nID", "6"}});
+  EXPECT_EQ(AwaitState("sink:_", "2"), "2");
+  EXPECT_TRUE(cluster_.Eventually([&] { return Consumer().next() == 7; }));
+  EXPECT_EQ(Consumer().ShortDebugString(), R"(name: "c" next: 7 feed { actor_type: "sink" method: "note" })");
+}
+
+TEST_F(FeedTest, AnInvalidTargetIsRefused) {
+  Connect("n2", R"(types { name: "cache" methods { name: "add" } })");
+  for (const char* type : {"", "sink:a", "troupe.topic", "cache"}) EXPECT_EQ(Feed("add", type), "INVALID_ARGUMENT");
+  EXPECT_EQ(Feed(""), "INVALID_ARGUMENT");
+}
+
+TEST_F(FeedTest, DataThatIsNotJsonBecomesADeadLetterWithoutATurn) {
+  const FakeWorker& worker = Connect("n2", kSinks);
+  Feed("add");
+  Append({{"a", "1"}, {"a", "{not json"}, {"a", "\xff"}, {"a", "2"}});
+  EXPECT_EQ(AwaitState("sink:a", "3"), "3");
+  EXPECT_EQ(worker.turns, 2);
+  const std::vector<durable::pb::QueuedMessage> letters = cluster_.DeadLettersOf("sink:a").value();
+  ASSERT_EQ(letters.size(), 2);
+  EXPECT_EQ(letters[0].error(), "the data of message 2 in the topic t is not JSON");
+  EXPECT_EQ(letters[0].call().json(), "{not json");
+  EXPECT_EQ(letters[1].call().protobuf(), "\xff");
+}
+
+TEST_F(FeedTest, TheLargestMessagesAreDelivered) {
+  Connect("n2", kSinks);
+  const std::string largest = '"' + std::string(kMaxQueuedPayloadBytes - 2, 'x') + '"';
+  for (int i = 0; i < 3; ++i) Append({{"a", largest}});
+  Feed("note");
+  EXPECT_EQ(AwaitState("sink:a", "3"), "3");
+}
+
+TEST_F(FeedTest, ASubjectWithAFullInboxHoldsUpNeitherOthersNorAppends) {
+  Connect("n2", kSinks);
+  Tell(MethodCall("sink:stuck", "script", "code: 14 retry_after_ms: 3600000"));
+  Feed("add");
+  for (int i = 0; i < 15; ++i) {
+    Append(Records(100, {"stuck", "1"}));
+    Append({{"free", "1"}});
+    ASSERT_EQ(AwaitState("sink:free", absl::StrCat(i + 1)), absl::StrCat(i + 1));
+  }
+  EXPECT_TRUE(cluster_.Eventually([&] { return Head("sink:stuck").inbox().size() == 1501; }));
+}
+
+TEST_F(FeedTest, ItPausesWithAWarningUntilItsTypeOffersItsMethod) {
+  Feed("hidden");
+  Append({{"a", "1"}});
+  const auto warns = [&](const std::string& reason) {
+    const std::string warning = R"(the feed "c" of the topic "t" is paused: )" + reason;
+    return cluster_.Eventually([&] { return testing::Value(Warnings(), Contains(HasSubstr(warning))); });
+  };
+  EXPECT_TRUE(warns("no worker or node has declared the actor type sink"));
+  FakeWorker& first = Connect("n2", kSinks);
+  EXPECT_TRUE(warns(R"(the actor type sink has no public method "hidden")"));
+  EXPECT_EQ(Consumer().next(), 1);
+  first.Kill();
+  Connect("n2", R"(concurrency: 8 types { name: "sink" durable: true methods { name: "hidden" } })");
+  EXPECT_EQ(AwaitState("sink:a", "1"), "1");
+  cluster_.Eventually([&] { return Warnings().empty(); });
+  EXPECT_THAT(Warnings(), IsEmpty());
+}
+
+TEST_F(FeedTest, ARewindDeliversAgainAndADeletionEndsTheFeed) {
+  Connect("n2", kSinks);
+  Feed("add");
+  Append({{"a", "1"}, {"a", "10"}});
+  EXPECT_EQ(AwaitState("sink:a", "11"), "11");
+  EXPECT_EQ(OnTopic(&DurableTopics::CommitCursor, "consumer: 'c' next: 2 rewind: true"), "cursor: 2");
+  EXPECT_EQ(AwaitState("sink:a", "21"), "21");
+  EXPECT_EQ(OnTopic(&DurableTopics::DeleteConsumer, "consumer: 'c'"), "deleted: true");
+  Append({{"a", "100"}});
+  cluster_.RunFor(absl::Seconds(5));
+  EXPECT_EQ(StateOf("sink:a"), "21");
+}
+
+TEST_F(FeedTest, ItSkipsWhatRetentionHasDeletedAndEndsWithItsTopic) {
+  OnTopic(&DurableTopics::UpdateTopic, "max_messages: 2");
+  Feed("add");
+  Append({{"a", "1"}, {"a", "10"}, {"a", "100"}});
+  Connect("n2", kSinks);
+  EXPECT_EQ(AwaitState("sink:a", "110"), "110");
+  Append({{"a", "0"}});
+  EXPECT_EQ(OnTopic(&DurableTopics::DeleteTopic), "deleted: true");
+  EXPECT_EQ(OnTopic(&DurableTopics::CreateTopic), "created: true");
+  Append({{"a", "1000"}});
+  cluster_.RunFor(absl::Seconds(5));
+  EXPECT_EQ(StateOf("sink:a"), "110");
+}
+
+TEST_F(FeedTest, EachMessageTakesEffectOnceThroughRestartsAndASplit) {
+  constexpr int kRounds = 6, kSubjects = 5;
+  Connect("n2", kSinks);
+  Feed("add");
+  for (int round = 0; round < kRounds; ++round) {
+    Records records;
+    for (int i = 0; i < 100; ++i) records.emplace_back(absl::StrCat("s", i % kSubjects), "1");
+    Append(records);
+    if (round == kRounds / 2) ASSERT_TRUE(cluster_.SplitTo(cluster_.AnyNode().kv().router().map().size() + 2));
+    // Each round stops the nodes at another step of the delivery.
+    cluster_.RunFor(absl::Milliseconds(3 * round));
+    for (const auto& worker : workers_) worker->Kill();
+    RestartAll();
+    Connect("n2", kSinks);
+  }
+  const std::string sum = absl::StrCat(kRounds * 100 / kSubjects);
+  for (int i = 0; i < kSubjects; ++i) EXPECT_EQ(AwaitState(absl::StrCat("sink:s", i), sum), sum);
+  cluster_.RunFor(absl::Seconds(10));
+  for (int i = 0; i < kSubjects; ++i) EXPECT_EQ(StateOf(absl::StrCat("sink:s", i)), sum);
+}
+
+}  // namespace
+}  // namespace troupe::sim::durable_messaging

@@ -15,10 +15,12 @@
 #include "durable/actors/hosts/worker_registry.h"
 #include "durable/actors/json_messages.h"
 #include "support/invariants.h"
+#include "support/text.h"
 
 namespace troupe::durable {
 namespace {
 
+constexpr size_t kMaxStateErrorBytes = 500;
 constexpr size_t kMaxUnreadByWorker = 16 << 20;
 // With one more invocation or turn, a response or a batch's results stay below 4 MiB.
 constexpr size_t kFullWorkerMessageBytes = 1 << 20;
@@ -226,7 +228,7 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
   const pb::TurnBatch& batch = running.hosted.progress->batch();
   BatchProgress& progress = *running.hosted.progress;
   if (running.collected == 0 && !result.state_error().empty()) {
-    progress.Refuse(SuspendedError(batch.actor(), QuotedExcerpt(result.state_error())));
+    progress.Refuse(SuspendedError(batch.actor(), Quoted(result.state_error(), kMaxStateErrorBytes)));
     return false;
   }
   if (running.collected == 0 && result.turns().empty() && !result.more()) {

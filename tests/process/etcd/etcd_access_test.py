@@ -4,6 +4,7 @@ import subprocess
 
 import claims
 import etcd_api
+import etcd_users
 import grpc
 import node
 import tls_cluster
@@ -23,11 +24,12 @@ class EtcdAccessTest(tls_cluster.TlsTest):
         return self.admin(self.n1, "auth", "token", "create", name).strip()
 
     def test_every_method_needs_a_user_with_a_keyspace(self):
+        # The audit log limits the rate of denials, so the caller that it must name comes first.
         callers = [
+            (etcd_api.connect(self, self.n1, token=self.token_of_new_user("bob")), DENIED),
             (self.anonymous, ("INVALID_ARGUMENT", "user name is empty")),
             (etcd_api.connect(self, self.n1, token="wrong"), ("UNAUTHENTICATED", "invalid auth token")),
             (etcd_api.connect(self, self.n1, "alice"), DENIED),
-            (etcd_api.connect(self, self.n1, token=self.token_of_new_user("bob")), DENIED),
         ]
         for client, error in callers:
             for name in etcd_api.METHODS.keys() - {"Authenticate"}:
@@ -152,6 +154,14 @@ class EtcdTransitionalTest(tls_cluster.TlsTest):
         self.assert_refused(refused, plaintext.Authenticate, name="bob", password="secret", says="requires TLS")
         self.assert_refused(refused, plaintext.Put, key=b"a", metadata=[("token", "secret")], says="requires TLS")
         self.assertEqual(plaintext.items(), {})
+
+    def test_a_password_keeps_working_in_plaintext_and_over_tls(self):
+        n1 = self.start_tls_node(etcd_api.LISTEN, "--shards=1", "--tls-mode=transitional")
+        plaintext = etcd_api.connect(self, n1)
+        etcd_users.enable_auth(plaintext)
+        for client in (plaintext, etcd_api.connect(self, n1, tls=True)):
+            assert_error(self, "INVALID_ARGUMENT", "user name is empty", client.Put, key=b"a")
+            etcd_users.log_in(client, "root").Put(key=b"a")
 
 
 if __name__ == "__main__":

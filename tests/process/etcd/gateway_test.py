@@ -125,7 +125,7 @@ class GatewayTest(GatewayCase):
                 self.assertTrue(json.loads(response.readline())["result"]["created"])
 
     def test_v3beta_is_v3(self):
-        for path, status in [("kv/put", 200), ("auth/status", 200), ("auth/enable", 501)]:
+        for path, status in [("kv/put", 200), ("auth/status", 200), ("maintenance/hash", 501)]:
             answer = https_client.plain(self.n1.etcd_address, "/v3beta/" + path, "POST", json.dumps({"key": KEY}))
             self.assertEqual(answer[0], status, path)
         self.assertEqual(self.post("kv/range", {"key": KEY})["count"], "1")

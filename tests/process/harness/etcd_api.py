@@ -71,6 +71,10 @@ class Client:
 
         return call
 
+    def with_token(self, token):
+        """A client that sends this token on the same connection."""
+        return Client(self.channel, [("token", token)])
+
     def healthy(self):
         response = health_pb2_grpc.HealthStub(self.channel).Check(health_pb2.HealthCheckRequest(), node.DEADLINE)
         return response.status == response.SERVING

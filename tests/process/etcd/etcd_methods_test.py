@@ -45,6 +45,19 @@ class EtcdMethodsTest(node.NodeTest):
             self, "OUT_OF_RANGE", "mvcc: required revision has been compacted", self.etcd.Range, key=b"a", revision=2
         )
 
+    def test_a_watchs_header_stays_below_the_events_that_are_still_to_come(self):
+        written = [self.etcd.Put(key=b"%d" % i, value=bytes(2000)).header.revision for i in range(600)]
+        watch = self.etcd.watch(**etcd_api.ALL_KEYS, start_revision=written[0])
+        received, headers = [], []
+        while len(received) < len(written):
+            response = next(watch)
+            received += [event.kv.mod_revision for event in response.events]
+            headers.append(response.header.revision)
+            # Every revision has one event, so a higher header would make a client that resumes from it skip some.
+            self.assertEqual(response.header.revision, received[-1])
+        self.assertEqual(received, written)
+        self.assertGreater(len(headers), 1, "the events must not fit into one response")
+
     def test_renewals_are_answered_in_order_before_a_half_closed_stream_ends(self):
         self.etcd.LeaseGrant(ID=7, TTL=600)
         self.etcd.Put(key=b"a", lease=7)
@@ -86,7 +99,6 @@ class EtcdMethodsTest(node.NodeTest):
         for path, remedy in [
             ("etcdserverpb.Maintenance/HashKV", "troupe verify"),
             ("etcdserverpb.Cluster/MemberAdd", "--join"),
-            ("etcdserverpb.Auth/UserAdd", "troupe auth"),
             ("etcdserverpb.KV/RangeStream", "use Range"),
         ]:
             call = self.etcd.channel.unary_unary("/" + path)

@@ -22,7 +22,8 @@ absl::Status CheckRoleName(const std::string& name) {
   if (IsAuthName(name)) return absl::OkStatus();
   if (IsEtcdRoleName(name)) {
     return absl::InvalidArgumentError(
-        "a role name has no slash, unless it is a role of etcd's API; change or grant such a role with etcdctl");
+        "a role name has 1 to 64 letters, digits and the characters . _ - @; one with a slash is a role of etcd's API, "
+        "so change or grant it with etcdctl");
   }
   return absl::InvalidArgumentError(
       "a role name has 1 to 64 letters, digits and the characters . _ - @, and starts with a letter or a digit");
@@ -129,7 +130,10 @@ absl::Status ChangeKeyspace(const v1::UpdateUserRequest& request, UserRow& user)
     user.clear_keyspace();
     user.clear_keyspace_read_only();
     // The keyspace's root has chosen the password and the roles, which must not lead into the user's next keyspace.
+    // A limited user stays limited, or a new grant would give it the whole keyspace.
+    const bool limited = user.etcd().limited();
     user.clear_etcd();
+    if (limited) user.mutable_etcd()->set_limited(true);
   }
   if (!request.has_grant_keyspace()) return absl::OkStatus();
   // Replacing it would silently point the user's running clients at other data.
@@ -230,6 +234,12 @@ absl::Status UpdateUser(AuthRows& rows, const v1::UpdateUserRequest& request) {
   }
   if (status = ChangeKeyspace(request, user); !status.ok()) return status;
   if (request.grant_roles().empty()) return absl::OkStatus();
+  // That password would give the role to whoever has chosen it, and etcd's API could no longer change it.
+  if (user.etcd().has_password()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("user ", name,
+                     " has a password from etcd's API, so it cannot get a native role; create another user for that"));
+  }
   AddAll(request.grant_roles(), *user.mutable_roles());
   return CheckPrefixLimits("user " + name, rows.PermissionsOf(user));
 }

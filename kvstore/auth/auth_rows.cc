@@ -16,7 +16,7 @@ namespace {
 
 bool IsValidRow(const std::string& name, const internal::v1::UserRow& user) {
   if (!user.keyspace().empty() && !IsKeyspaceName(user.keyspace())) return false;
-  if (user.has_etcd() && user.keyspace().empty()) return false;
+  if (user.keyspace().empty() && (user.etcd().has_password() || !user.etcd().roles().empty())) return false;
   return IsUserName(name) && name != kAdminUser && std::ranges::all_of(user.roles(), IsAuthName);
 }
 

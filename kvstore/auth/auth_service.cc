@@ -21,6 +21,8 @@ const Duration kPropagationTime = PolicyCache::kPollInterval + absl::Millisecond
 // With less time than this left, a retry would only replace a clear error with an unknown outcome.
 constexpr Duration kMinTimeForRetry = absl::Milliseconds(200);
 constexpr size_t kMaxQueuedChanges = 512;
+constexpr size_t kMaxSharedReaders = 4096;
+constexpr Duration kSharedReadTimeout = absl::Seconds(3);
 
 // Leaves time for the answer to reach the caller.
 Duration WorkingTime(Duration timeout) { return timeout - std::min(timeout / 4, absl::Milliseconds(100)); }
@@ -73,31 +75,30 @@ template <typename Response>
 void AuthService::Submit(std::function<absl::Status(AuthRows&)> edit, std::function<Response(const AuthRows&)> report,
                          bool grants, Duration timeout, Done<Response> done) {
   const auto response = std::make_shared<Response>();
-  const auto change = std::make_shared<Change>();
-  change->edit = [edit = std::move(edit), report = std::move(report), response](AuthRows& rows) {
+  auto edit_and_report = [edit = std::move(edit), report = std::move(report), response](AuthRows& rows) {
     absl::Status status = edit(rows);
     if (status.ok()) *response = report(rows);
     return status;
   };
-  change->awaits_other_nodes = grants && cache_.enabled();
-  change->deadline = executor_.Now() + WorkingTime(timeout);
-  change->done = [response, done = std::move(done)](const absl::Status& status) mutable {
-    if (!status.ok()) return done(status);
-    done(std::move(*response));
-  };
-  Enqueue(change);
+  Enqueue(std::move(edit_and_report), /*awaits_other_nodes=*/grants && cache_.enabled(), timeout,
+          [response, done = std::move(done)](const absl::Status& status) mutable {
+            if (!status.ok()) return done(status);
+            done(std::move(*response));
+          });
 }
 
 void AuthService::ChangeRows(std::function<absl::Status(AuthRows&)> edit, Duration timeout,
                              absl::AnyInvocable<void(const absl::Status&)> done) {
   // Other nodes may serve etcd's API even if this one does not follow the policy.
-  Enqueue(std::make_shared<Change>(Change{.edit = std::move(edit),
-                                          .awaits_other_nodes = true,
-                                          .deadline = executor_.Now() + WorkingTime(timeout),
-                                          .done = std::move(done)}));
+  Enqueue(std::move(edit), /*awaits_other_nodes=*/true, timeout, std::move(done));
 }
 
-void AuthService::Enqueue(const std::shared_ptr<Change>& change) {
+void AuthService::Enqueue(std::function<absl::Status(AuthRows&)> edit, bool awaits_other_nodes, Duration timeout,
+                          absl::AnyInvocable<void(const absl::Status&)> done) {
+  const auto change = std::make_shared<Change>(Change{.edit = std::move(edit),
+                                                      .awaits_other_nodes = awaits_other_nodes,
+                                                      .deadline = executor_.Now() + WorkingTime(timeout),
+                                                      .done = std::move(done)});
   ReleasableMutexLock lock(mutex_);
   const size_t ahead = queue_.size();
   if (ahead < kMaxQueuedChanges) queue_.push_back(change);
@@ -186,6 +187,29 @@ void AuthService::ReadRows(Duration timeout, Done<AuthRows> done) {
         done(absl::Status(unanswered ? absl::StatusCode::kUnavailable : status.code(),
                           absl::StrCat("cannot read the users and roles: ", status.message())));
       });
+}
+
+void AuthService::ReadRowsShared(SharedReader reader) {
+  ReleasableMutexLock lock(mutex_);
+  const bool full = readers_.size() >= kMaxSharedReaders;
+  if (!full) readers_.push_back(std::move(reader));
+  const bool begins = !full && !std::exchange(reading_, true);
+  lock.Unlock();
+  if (full) return reader(absl::ResourceExhaustedError("too many reads of users are waiting; retry"));
+  if (begins) ReadForWaitingReaders();
+}
+
+// A reader that arrives during a read waits for the next one, so it sees all changes before its call.
+void AuthService::ReadForWaitingReaders() {
+  ReleasableMutexLock lock(mutex_);
+  std::vector<SharedReader> readers = std::exchange(readers_, {});
+  reading_ = !readers.empty();
+  lock.Unlock();
+  if (readers.empty()) return;
+  ReadRows(kSharedReadTimeout, [this, readers = std::move(readers)](const absl::StatusOr<AuthRows>& rows) mutable {
+    for (SharedReader& reader : readers) reader(rows);
+    ReadForWaitingReaders();
+  });
 }
 
 void AuthService::ListRoles(const auth::v1::ListRolesRequest&, Duration timeout,

@@ -10,6 +10,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
@@ -45,11 +46,14 @@ class AuthService {
   void RevokeToken(const auth::v1::RevokeTokenRequest& request, Duration timeout,
                    Done<auth::v1::RevokeTokenResponse> done);
 
-  // These two serve etcd's Auth service, which has its own functions on the rows. `edit` runs again after each
+  // These three serve etcd's Auth service, which has its own functions on the rows. `edit` runs again after each
   // conflict. Its change is answered when all healthy nodes have had the time to load it.
   void ChangeRows(std::function<absl::Status(AuthRows&)> edit, Duration timeout,
                   absl::AnyInvocable<void(const absl::Status&)> done);
   void ReadRows(Duration timeout, Done<AuthRows> done);
+  // For calls that any user may make. Concurrent ones share a read, so they cannot fill the memory with rows.
+  using SharedReader = absl::AnyInvocable<void(const absl::StatusOr<AuthRows>&)>;
+  void ReadRowsShared(SharedReader reader);
 
  private:
   struct Change;
@@ -58,12 +62,14 @@ class AuthService {
   template <typename Response>
   void Submit(std::function<absl::Status(AuthRows&)> edit, std::function<Response(const AuthRows&)> report, bool grants,
               Duration timeout, Done<Response> done);
-  void Enqueue(const std::shared_ptr<Change>& change);
+  void Enqueue(std::function<absl::Status(AuthRows&)> edit, bool awaits_other_nodes, Duration timeout,
+               absl::AnyInvocable<void(const absl::Status&)> done);
   // Ends the turn of the first change in the queue, which has been committed if the status is OK.
   void EndTurn(const std::shared_ptr<Change>& change, const absl::Status& committed);
   void Attempt(const std::shared_ptr<Change>& change);
   void Commit(const std::shared_ptr<Change>& change, const AuthRows& before);
   void AwaitEffect(const std::shared_ptr<Change>& change);
+  void ReadForWaitingReaders();
 
   Cluster& cluster_;
   Executor& executor_;
@@ -73,6 +79,8 @@ class AuthService {
   const RandomBytes random_;
   Mutex mutex_;
   std::deque<std::shared_ptr<Change>> queue_ TROUPE_GUARDED_BY(mutex_);  // only the first is in progress
+  std::vector<SharedReader> readers_ TROUPE_GUARDED_BY(mutex_);          // for the next shared read
+  bool reading_ TROUPE_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace troupe

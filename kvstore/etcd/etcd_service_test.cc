@@ -336,7 +336,7 @@ TEST_F(EtcdServiceTest, ReportsProgressOnlyAfterAllEvents) {
   Client& client = Connect();
   EXPECT_EQ(Send(client, "progress_request {}"), "");
   client.session->Receive(Parsed<etcdserverpb::WatchRequest>("create_request { key: 'a' start_revision: 1 }"));
-  EXPECT_EQ(Send(client, "progress_request {}"), "0@8 created, 0@8 +a, 0@8 +a, -1@8");
+  EXPECT_EQ(Send(client, "progress_request {}"), "0@8 created, 0@4 +a, 0@8 +a, -1@8");
   Send(client, "create_request { key: 'c' start_revision: 9 progress_notify: true }");
   Run(absl::Seconds(5));
   EXPECT_EQ(Send(client, "progress_request {}"), "");

@@ -40,7 +40,7 @@ class KeyRangeSet {
     return &*std::prev(after);
   }
 
-  // As in etcd, an empty range is contained only if its first key is.
+  // An empty range is contained only if its first key is.
   bool Contains(const KeyBounds& keys) const {
     const KeyBounds* range = Find(keys.begin);
     return range != nullptr && EndsWithin(keys, *range);

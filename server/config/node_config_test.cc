@@ -77,11 +77,13 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
       parsed->origins,
       ElementsAre(Pair("advertise", "default"), Pair("bootstrap-expect", "default"),
                   Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"),
-                  Pair("etcd-advertise", "default"), Pair("etcd-listen", "default"), Pair("gossip-period", "default"),
-                  Pair("http", "default"), Pair("join", "default"), Pair("keep-cluster", "default"),
-                  Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"), Pair("log-level", "default"),
-                  Pair("memory", "default"), Pair("metrics-listen", "default"), Pair("name", "file a.toml:1"),
-                  Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"), Pair("otlp-headers-file", "default"),
+                  Pair("etcd-advertise", "default"), Pair("etcd-listen", "default"), Pair("etcd-tls-ca", "default"),
+                  Pair("etcd-tls-cert", "default"), Pair("etcd-tls-key", "default"), Pair("gossip-period", "default"),
+                  Pair("http", "default"), Pair("http-tls-cert", "default"), Pair("http-tls-key", "default"),
+                  Pair("join", "default"), Pair("keep-cluster", "default"), Pair("listen", "env TROUPE_LISTEN"),
+                  Pair("log-format", "default"), Pair("log-level", "default"), Pair("memory", "default"),
+                  Pair("metrics-listen", "default"), Pair("name", "file a.toml:1"), Pair("otlp-ca", "default"),
+                  Pair("otlp-endpoint", "default"), Pair("otlp-headers-file", "default"),
                   Pair("peer-transport", "default"), Pair("pin-threads", "default"), Pair("replace-after", "default"),
                   Pair("replicas", "default"), Pair("shards", "default"), Pair("snapshot-rate", "default"),
                   Pair("stop-timeout", "default"), Pair("storage", "default"), Pair("suspect-timeout", "default"),
@@ -170,7 +172,12 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "etcd-listen = \"\"            # default\n"
             "peer-transport = \"grpc\"     # default\n"
             "keep-cluster = \"\"           # default\n"
-            "etcd-advertise = \"\"         # default\n");
+            "etcd-advertise = \"\"         # default\n"
+            "etcd-tls-cert = \"\"          # default\n"
+            "etcd-tls-key = \"\"           # default\n"
+            "etcd-tls-ca = \"\"            # default\n"
+            "http-tls-cert = \"\"          # default\n"
+            "http-tls-key = \"\"           # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -413,7 +420,8 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
             "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
             "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio, gossip-period, "
-            "suspect-timeout, pin-threads, etcd-listen, peer-transport, keep-cluster, etcd-advertise");
+            "suspect-timeout, pin-threads, etcd-listen, peer-transport, keep-cluster, etcd-advertise, "
+            "etcd-tls-cert, etcd-tls-key, etcd-tls-ca, http-tls-cert, http-tls-key");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

@@ -58,7 +58,9 @@ class UserChange : public std::enable_shared_from_this<UserChange> {
     const absl::Status supported =
         backend_.node.kv().router().CheckClusterVersion(kEtcdAuthVersion, "etcd's Auth service");
     if (!supported.ok()) return Finish(supported);
-    const auto edit = [apply = apply_, context = context_](AuthRows& rows) {
+    const auto edit = [apply = apply_, context = context_, caller = principal_](AuthRows& rows) {
+      absl::Status allowed = CheckCallerIsRoot(caller.user->name, caller.token_id, context.keyspace, rows);
+      if (!allowed.ok()) return allowed;
       const AuthRows before = rows;
       const absl::Status applied = apply(context, rows);
       return applied.ok() ? CheckEtcdShare(before, rows) : applied;
@@ -154,7 +156,7 @@ void ServeReadOfUsers(const EtcdCall& call, const std::string& bytes) {
     *response->mutable_header() = header;
     rpc->Finish(absl::OkStatus(), &*response);
   };
-  call.backend.node.auth().service().ReadRows(TimeoutFor(call), std::move(reply));
+  call.backend.node.auth().service().ReadRowsShared(std::move(reply));
 }
 
 void ServeAuthenticate(const EtcdCall& call, const std::string& bytes) {

@@ -15,6 +15,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "proto/json_mapping.h"
+#include "troupe/internal/v1/auth_rows.pb.h"
 
 namespace troupe {
 namespace {
@@ -29,7 +30,8 @@ constexpr uint32_t kFormatWithVersion11Rows = 4;
 constexpr uint32_t kFormatWithVersion12Rows = 5;
 constexpr uint32_t kFormatWithLargeBuckets = 5;
 constexpr uint32_t kFormatWithKeyspaces = 6;
-constexpr uint32_t kNewestBackupFormat = kFormatWithKeyspaces;
+constexpr uint32_t kFormatWithVersion15Rows = 7;
+constexpr uint32_t kNewestBackupFormat = kFormatWithVersion15Rows;
 constexpr size_t kChecksumDigits = 16;
 
 // Returns the JSON line of a manifest, once its checksum, syntax and depth are checked.
@@ -101,21 +103,31 @@ std::set<std::string> ListedFileNames(const BackupManifest& manifest) {
   return names;
 }
 
-uint32_t BackupFormatForActors(uint32_t needed_version) {
+bool IsRowOfEtcdUsers(const std::string& key, const std::string& value) {
+  internal::v1::UserRow user;
+  if (key.starts_with("{auth}user/")) return user.ParseFromString(value) && user.has_etcd();
+  constexpr std::string_view kRolePrefix = "{auth}role/";
+  const bool is_etcd_role = key.starts_with(kRolePrefix) && key.find('/', kRolePrefix.size()) != std::string::npos;
+  return is_etcd_role || key == kEtcdLoginRequiredKey;
+}
+
+uint32_t BackupFormatForRows(uint32_t needed_version) {
+  if (needed_version >= kEtcdAuthVersion) return kFormatWithVersion15Rows;
   if (needed_version >= kProgressVersion) return kFormatWithVersion12Rows;
   return needed_version > kActorsVersion ? kFormatWithVersion11Rows : kFormatWithActors;
 }
 
 absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest) {
-  if (!manifest.has_actors()) {
-    manifest.set_format(manifest.has_system_rows() ? kFormatWithoutActors : kFormatWithoutSystemRows);
-  } else if (manifest.format() < kFormatWithActors) {
-    manifest.set_format(kFormatWithActors);
-  }
+  const auto needs = [&](uint32_t format) { manifest.set_format(std::max(manifest.format(), format)); };
+  // Formats 3 to 5 were set for actors, and do not apply if there are none.
+  if (!manifest.has_actors() && manifest.format() < kFormatWithVersion15Rows) manifest.clear_format();
+  needs(kFormatWithoutSystemRows);
+  if (manifest.has_system_rows()) needs(kFormatWithoutActors);
+  if (manifest.has_actors()) needs(kFormatWithActors);
   for (const BackupFile& bucket : manifest.buckets()) {
-    if (bucket.bytes() > kMaxBackupFileBytes) manifest.set_format(std::max(manifest.format(), kFormatWithLargeBuckets));
+    if (bucket.bytes() > kMaxBackupFileBytes) needs(kFormatWithLargeBuckets);
   }
-  if (manifest.has_keyspaces()) manifest.set_format(kFormatWithKeyspaces);
+  if (manifest.has_keyspaces()) needs(kFormatWithKeyspaces);
   const absl::StatusOr<std::string> json = MessageAsJson(manifest, {.defaults = false});
   if (!json.ok()) return absl::InternalError("the manifest cannot be written as JSON");
   return absl::StrCat(*json, "\n", HashText(ChecksumOf(*json)), "\n");

@@ -68,9 +68,15 @@ bool IsBucketFile(const std::string& name);
 std::optional<std::string> ChecksumInFileName(const std::string& name);
 std::set<std::string> ListedFileNames(const BackupManifest& manifest);
 
-// The format for actors whose rows need this cluster version. The manifest does not show that, so EncodeManifest keeps
+// The row that exists while etcd's authentication is enabled.
+inline constexpr char kEtcdLoginRequiredKey[] = "{auth}etcd";
+// Whether a row of the users needs kEtcdAuthVersion. An earlier release would leave etcd's port open, and give each
+// limited user its whole keyspace.
+bool IsRowOfEtcdUsers(const std::string& key, const std::string& value);
+
+// The format for system rows that need this cluster version. The manifest does not show that, so EncodeManifest keeps
 // such a format if the caller has set it.
-uint32_t BackupFormatForActors(uint32_t needed_version);
+uint32_t BackupFormatForRows(uint32_t needed_version);
 
 // The contents of MANIFEST. It gets the lowest format that the backup allows, so that no release restores only a part.
 absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest);

@@ -10,6 +10,7 @@
 #include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/view_keeper.h"
 #include "clients/cpp/internal/calls/backup_wire.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/slots.h"
 #include "support/text.h"
 #include "troupe/internal/v1/etcd_rows.pb.h"
@@ -198,6 +199,9 @@ absl::Status ClusterBackup::AddUsersTo(BackupManifest& manifest) {
   kv::v1::RestoreSystemRowsRequest all;
   for (const CopiedShard& shard : shards_) AddSystemRows(shard.users.rows, all);
   if (all.rows().empty()) return absl::OkStatus();
+  if (std::ranges::any_of(all.rows(), [](const auto& row) { return IsRowOfEtcdUsers(row.key(), row.value()); })) {
+    manifest.set_format(std::max(manifest.format(), BackupFormatForRows(kEtcdAuthVersion)));
+  }
   const absl::StatusOr<BackupFile> written =
       writer_.WriteSystemRows(all.SerializeAsString(), static_cast<uint64_t>(all.rows_size()));
   if (written.ok()) *manifest.mutable_system_rows() = *written;
@@ -210,7 +214,7 @@ void ClusterBackup::AddActorsTo(BackupManifest& manifest) const {
   for (const CopiedShard& shard : shards_) {
     actors.set_count(actors.count() + shard.actors.count);
     actors.set_queued_messages(actors.queued_messages() + shard.actors.queued_messages);
-    manifest.set_format(std::max(manifest.format(), BackupFormatForActors(shard.actors.needed_version)));
+    manifest.set_format(std::max(manifest.format(), BackupFormatForRows(shard.actors.needed_version)));
     for (const auto& [stage, entry] : shard.actors.files) {
       if (stage != ActorRestoreStage::kKeyspaces) files.emplace(stage, &entry);
     }

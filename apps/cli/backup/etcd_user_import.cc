@@ -45,6 +45,9 @@ void NoteImportedUsers(Printer& print, const auth::v1::ImportEtcdUsersResponse& 
   for (const std::string& skipped : imported.skipped()) print.Note(Harmless(skipped));
   print.Note(absl::StrCat("note: imported ", Counted(imported.users(), "user", "users"), " and ",
                           Counted(imported.roles(), "role", "roles"), " of etcd"));
+  for (const std::string& user : imported.replaced_users()) {
+    print.Note(Harmless(absl::StrCat("note: replaced the password and the roles of the existing user ", user)));
+  }
   if (imported.enables_authentication()) print.Note("note: authentication is now enabled on etcd's port");
 }
 

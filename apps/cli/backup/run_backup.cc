@@ -211,6 +211,20 @@ ExitCode VerifyBackup(CommandCall call) {
   return ExitCode::kUnhealthy;
 }
 
+bool RequiresEtcdLogin(const BackupReader::SystemRows& users) {
+  return std::ranges::count(users, kEtcdLoginRequiredKey, &BackupApi::SystemRow::key) > 0;
+}
+
+// For a restore that leaves out the backup's users.
+void WarnOfUnprotectedKeyspaces(CommandCall call, const BackupReader& backup) {
+  const absl::StatusOr<BackupReader::SystemRows> users = backup.ReadUsers();
+  if (!users.ok() || !RequiresEtcdLogin(*users) || call.invocation.Has("--skip-keyspaces")) return;
+  call.print.Note(
+      "warning: the backup's keyspaces needed a login, but its users are not restored; unless this cluster needs a "
+      "login "
+      "too, anybody can use their keys; check with `etcdctl auth status`");
+}
+
 ExitCode RunSystemRowsRestore(CommandCall call, const BackupReader::SystemRows& rows, Patience& patience) {
   if (rows.empty()) return ExitCode::kDone;
   const absl::Status restored = patience.Try([&] { return RestoreSystemRows(call.api.backup(), rows, patience); });
@@ -227,7 +241,10 @@ ExitCode RunSystemRowsRestore(CommandCall call, const BackupReader::SystemRows& 
         "`troupe upgrade finalize`, or restore only the keys with --skip-users",
         ExitCode::kRefused);
   }
-  return restored.ok() ? ExitCode::kDone : call.print.Failed(restored, Printer::Effect::kWrites);
+  if (!restored.ok()) return call.print.Failed(restored, Printer::Effect::kWrites);
+  // Nodes poll the users twice a second. Until they have loaded these, they would serve the restored keys to anybody.
+  if (RequiresEtcdLogin(rows)) absl::SleepFor(absl::Seconds(1));
+  return ExitCode::kDone;
 }
 
 ExitCode RestoreFailed(CommandCall call, const absl::Status& status, Printer::Effect effect) {
@@ -351,16 +368,8 @@ absl::Status CheckRolesFit(const BackupReader::SystemRows& rows, uint32_t cluste
       "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or use --skip-users"));
 }
 
-// An earlier release would leave etcd's port open, and give each limited user its whole keyspace.
 absl::Status CheckEtcdUsersFit(const BackupReader::SystemRows& rows, uint32_t cluster_version) {
-  const auto is_too_new = [](const BackupApi::SystemRow& row) {
-    internal::v1::UserRow user;
-    if (row.key.starts_with("{auth}user/")) return user.ParseFromString(row.value) && user.has_etcd();
-    constexpr std::string_view kRolePrefix = "{auth}role/";
-    const bool is_etcd_role =
-        row.key.starts_with(kRolePrefix) && row.key.find('/', kRolePrefix.size()) != std::string::npos;
-    return is_etcd_role || row.key == "{auth}etcd";
-  };
+  const auto is_too_new = [](const BackupApi::SystemRow& row) { return IsRowOfEtcdUsers(row.key, row.value); };
   if (cluster_version >= kEtcdAuthVersion || std::ranges::none_of(rows, is_too_new)) return absl::OkStatus();
   return absl::AlreadyExistsError(
       absl::StrCat("the backup has users or roles of etcd's API, which need cluster version ", kEtcdAuthVersion,
@@ -436,6 +445,7 @@ ExitCode RestoreOnlyKeyspaces(CommandCall call, const std::string& source) {
   Patience patience(call, progress);
   KeyspaceRestore keyspaces(call, *backup, patience, progress);
   if (absl::Status whole = keyspaces.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
+  WarnOfUnprotectedKeyspaces(call, *backup);
   absl::Status written = keyspaces.CheckCluster(status->cluster_version, AddsToCluster(call));
   RestoreSpace space(call, backup->manifest(), keyspaces.selected_bytes());
   if (written.ok()) written = space.Reserve(patience);
@@ -517,7 +527,10 @@ static ExitCode RunRestore(CommandCall call) {
   }
   auto system_rows = backup->ReadUsers();
   if (!system_rows.ok()) return FilesFailed(call, system_rows.status());
-  if (call.invocation.Has("--skip-users")) system_rows->clear();
+  if (call.invocation.Has("--skip-users")) {
+    WarnOfUnprotectedKeyspaces(call, *backup);
+    system_rows->clear();
+  }
   return RestoreBackup(call, *backup, *system_rows);
 }
 

@@ -31,7 +31,7 @@ ExitCode ChangeAuth(CommandCall call, const char* subject, Change change) {
   const absl::Status status = change();
   if (status.ok()) {
     if (identity->tls_mode() != "required") {
-      call.print.Note("note: roles are not enforced yet, because the node does not require TLS");
+      call.print.Note("note: roles are not enforced yet on the node's own ports, because it does not require TLS");
     }
     return ExitCode::kDone;
   }

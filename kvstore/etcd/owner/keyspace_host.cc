@@ -36,6 +36,7 @@ KeyspaceHost::KeyspaceHost(Cluster& cluster, Router& router, Disk disk, Random r
       disk_(disk),
       options_(options),
       write_memory_(router.budget().read_bytes),
+      renewal_memory_(router.budget().read_bytes / 4),
       random_(random) {}
 
 bool KeyspaceHost::Leads(ShardId shard, raft::Term term) const {
@@ -140,6 +141,9 @@ void KeyspaceHost::Write(ShardId shard, const std::string& payload, Reply<Listen
   // A backlog of writes must not make leases expire.
   if (!request.write.has_renew() || payload.size() > kRequestOverheadBytes) {
     request.memory = write_memory_.TryReserve(request.bytes, &kEtcdWriteBytes);
+    if (request.memory == nullptr && request.write.has_renew()) {
+      request.memory = renewal_memory_.TryReserve(request.bytes);
+    }
     if (request.memory == nullptr) return reply(kTooManyRequests());
   }
   Address<KeyspaceOwner> owner;

@@ -94,6 +94,8 @@ class KeyspaceHost final : public ShardListener {
   const Disk disk_;
   OwnerOptions options_;
   const ReadBudget write_memory_;  // for the requests of all owners
+  // Once that is used up, for the renewals that are large because they carry their user's ranges.
+  const ReadBudget renewal_memory_;
 
   mutable Mutex mutex_;
   Address<PageServer> pages_ TROUPE_GUARDED_BY(mutex_);

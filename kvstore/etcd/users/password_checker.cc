@@ -11,6 +11,8 @@ namespace {
 
 constexpr int kHashingThreads = 2;
 constexpr size_t kFingerprintKeyBytes = 32;
+// Only roots set passwords, and must be able to while logins fill the queue.
+constexpr char kAddressOfNewPasswords[] = "new passwords";
 constexpr Capacity kWaitingLogins{.what = "etcd logins that wait for a password check",
                                   .remedy = "find the client with a wrong password in the audit log"};
 
@@ -25,16 +27,18 @@ PasswordChecker::PasswordChecker(Executor& executor, RandomBytes random)
       fingerprint_key_(random_(kFingerprintKeyBytes).value_or("")) {}
 
 void PasswordChecker::Check(Login login, Done<std::string> done) {
-  std::string fingerprint = FingerprintOf(login);
-  if (std::optional<std::string> token = Recall(fingerprint)) return done(*std::move(token));
+  // A new password has a new token ID, so the logins with the old one are no longer found.
+  const std::string client = login.stored.token_id + '\0' + login.address;
+  const std::string fingerprint = HmacSha256(fingerprint_key_, client + '\0' + login.password);
+  if (std::optional<std::string> token = Recall(client, fingerprint)) return done(*std::move(token));
   const std::string address = login.address;
-  auto check = [this, login = std::move(login), fingerprint = std::move(fingerprint)]() -> absl::StatusOr<std::string> {
+  auto check = [this, login = std::move(login), client, fingerprint]() -> absl::StatusOr<std::string> {
     if (login.abandoned()) return kTimedOut();
     // When many clients start together, only the first of them needs a hash.
-    std::optional<std::string> token = Recall(fingerprint);
-    if (!token.has_value()) token = TokenOfPassword(login.stored, login.password);
+    if (std::optional<std::string> token = Recall(client, fingerprint)) return *std::move(token);
+    std::optional<std::string> token = TokenOfPassword(login.stored, login.password);
     if (!token.has_value()) return kAuthenticationFailed();
-    Remember(fingerprint, *token);
+    Remember(client, {.fingerprint = fingerprint, .token = *token});
     return *std::move(token);
   };
   Enqueue(address, {std::move(check), std::move(done)});
@@ -42,7 +46,7 @@ void PasswordChecker::Check(Login login, Done<std::string> done) {
 
 void PasswordChecker::Hash(std::string password, Done<std::string> done) {
   auto hash = [this, password = std::move(password)] { return HashPassword(password, random_); };
-  Enqueue(/*address=*/"", {std::move(hash), std::move(done)});
+  Enqueue(kAddressOfNewPasswords, {std::move(hash), std::move(done)});
 }
 
 void PasswordChecker::Close() {
@@ -56,24 +60,21 @@ void PasswordChecker::Close() {
   }
 }
 
-// A new password has a new token ID, so the fingerprints of the old one no longer match.
-std::string PasswordChecker::FingerprintOf(const Login& login) const {
-  return HmacSha256(fingerprint_key_, login.stored.token_id + '\0' + login.address + '\0' + login.password);
+std::optional<std::string> PasswordChecker::Recall(const std::string& client, const std::string& fingerprint) {
+  const MutexLock lock(mutex_);
+  const auto found = logins_.find(client);
+  if (found == logins_.end() || found->second.misses >= kMaxMisses) return std::nullopt;
+  if (found->second.fingerprint == fingerprint) return found->second.token;
+  ++found->second.misses;
+  return std::nullopt;
 }
 
-std::optional<std::string> PasswordChecker::Recall(const std::string& fingerprint) {
+void PasswordChecker::Remember(const std::string& client, KnownLogin login) {
   const MutexLock lock(mutex_);
-  const auto found = tokens_.find(fingerprint);
-  if (found == tokens_.end()) return std::nullopt;
-  return found->second;
-}
-
-void PasswordChecker::Remember(const std::string& fingerprint, const std::string& token) {
-  const MutexLock lock(mutex_);
-  if (!tokens_.emplace(fingerprint, token).second) return;
-  remembered_.push_back(fingerprint);
+  if (!logins_.insert_or_assign(client, std::move(login)).second) return;
+  remembered_.push_back(client);
   if (remembered_.size() <= kMaxRemembered) return;
-  tokens_.erase(remembered_.front());
+  logins_.erase(remembered_.front());
   remembered_.pop_front();
 }
 
@@ -85,7 +86,8 @@ void PasswordChecker::Enqueue(const std::string& address, Job job) {
   absl::Status refusal;
   if (closed_) {
     refusal = CheckerClosed();
-  } else if (waiting_count_ >= kMaxWaiting || of_address >= kMaxWaitingOfAddress) {
+  } else if ((waiting_count_ >= kMaxWaiting && address != kAddressOfNewPasswords) ||
+             of_address >= kMaxWaitingOfAddress) {
     refusal = kTooManyRequests();
   } else if (busy_threads_ < kHashingThreads && executor_.RunInBackground([this] { RunJobs(); })) {
     ++busy_threads_;

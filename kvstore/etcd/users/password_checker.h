@@ -2,8 +2,9 @@
 //
 // Hashes run on two background threads, which have a low priority. The clients' addresses take turns, so one address
 // cannot keep another from logging in. A successful login is remembered, and needs no turn when it is repeated, so
-// wrong passwords cannot lock out a running client. It is remembered only for its address: otherwise anybody could fill
-// the queue, and then test passwords at the speed of the network.
+// wrong passwords cannot lock out a running client. That shortcut answers without a hash, so it could be used to test
+// passwords at the speed of the network. Therefore it holds only for the same user and address, and only until they
+// have sent kMaxMisses other passwords.
 #ifndef TROUPE_KVSTORE_ETCD_USERS_PASSWORD_CHECKER_H_
 #define TROUPE_KVSTORE_ETCD_USERS_PASSWORD_CHECKER_H_
 
@@ -30,6 +31,7 @@ class PasswordChecker {
   static constexpr size_t kMaxWaiting = 512;
   static constexpr size_t kMaxWaitingOfAddress = 192;
   static constexpr size_t kMaxRemembered = 8192;
+  static constexpr int kMaxMisses = 16;
 
   struct Login {
     std::string address;  // the client's, without its port
@@ -55,9 +57,15 @@ class PasswordChecker {
     Done<std::string> done;
   };
 
-  std::string FingerprintOf(const Login& login) const;
-  std::optional<std::string> Recall(const std::string& fingerprint);
-  void Remember(const std::string& fingerprint, const std::string& token);
+  struct KnownLogin {
+    std::string fingerprint;  // of the password
+    std::string token;
+    int misses = 0;
+  };
+
+  // `client` stands for a user's current password and an address.
+  std::optional<std::string> Recall(const std::string& client, const std::string& fingerprint);
+  void Remember(const std::string& client, KnownLogin login);
 
   void Enqueue(const std::string& address, Job job);
   // Runs jobs on a background thread until none waits.
@@ -75,8 +83,8 @@ class PasswordChecker {
   std::string last_address_ TROUPE_GUARDED_BY(mutex_);  // whose turn it was last
   int busy_threads_ TROUPE_GUARDED_BY(mutex_) = 0;
   bool closed_ TROUPE_GUARDED_BY(mutex_) = false;
-  std::map<std::string, std::string> tokens_ TROUPE_GUARDED_BY(mutex_);  // of successful logins, by fingerprint
-  std::deque<std::string> remembered_ TROUPE_GUARDED_BY(mutex_);         // those fingerprints, oldest first
+  std::map<std::string, KnownLogin> logins_ TROUPE_GUARDED_BY(mutex_);  // by client
+  std::deque<std::string> remembered_ TROUPE_GUARDED_BY(mutex_);        // those clients, oldest first
 };
 
 }  // namespace troupe::etcd

@@ -76,7 +76,9 @@ class PasswordCheckerTest : public testing::Test {
 TEST_F(PasswordCheckerTest, AFullQueueLocksOutNoClientThatHasLoggedIn) {
   LogIn("a", "secret");
   simulator_.RunFor(absl::Seconds(10));
+  const StoredPassword own = std::exchange(stored_, Stored("another user's"));
   Flood("a");
+  stored_ = own;
   ASSERT_EQ(answers_.size(), 1);
   LogIn("a", "wrong");
   EXPECT_EQ(answers_.back().second, kTooManyRequests());
@@ -91,6 +93,18 @@ TEST_F(PasswordCheckerTest, AFullQueueLocksOutNoClientThatHasLoggedIn) {
   EXPECT_TRUE(absl::IsUnavailable(answers_.back().second));
   EXPECT_EQ(answers_.size(), 4 + 2 * PasswordChecker::kMaxWaitingOfAddress);
   simulator_.RunFor(absl::Seconds(10));
+}
+
+TEST_F(PasswordCheckerTest, AKnownAddressCannotUseTheFullQueueToGuessQuickly) {
+  LogIn("a", "secret");
+  simulator_.RunFor(absl::Seconds(10));
+  Flood("a");
+  LogIn("a", "secret");
+  EXPECT_EQ(answers_.back().second, kTooManyRequests());
+  simulator_.RunFor(absl::Seconds(10));
+  LogIn("a", "secret");
+  simulator_.RunFor(absl::Seconds(10));
+  EXPECT_EQ(answers_.back().second, absl::OkStatus());
 }
 
 TEST_F(PasswordCheckerTest, AddressesTakeTurns) {

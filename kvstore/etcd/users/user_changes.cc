@@ -1,6 +1,7 @@
 #include "kvstore/etcd/users/user_changes.h"
 
 #include <algorithm>
+#include <memory>
 #include <tuple>
 #include <vector>
 
@@ -217,6 +218,18 @@ absl::Status ApplyChange(const etcdserverpb::AuthRoleRevokePermissionRequest& re
   RoleRow* role = FindEtcdRole(rows, context.keyspace, request.role());
   if (role == nullptr) return kRoleNotFound();
   return RemovePermission(*role, request.key(), request.range_end()) ? absl::OkStatus() : kPermissionNotGranted();
+}
+
+absl::Status CheckCallerIsRoot(const std::string& user, const std::string& token_id, const std::string& keyspace,
+                               const AuthRows& rows) {
+  if (user.empty()) return rows.etcd_auth_enabled ? kUserNameEmpty() : absl::OkStatus();
+  const std::shared_ptr<const AuthUser> caller = rows.ToPolicy().FindUser(user);
+  const bool is_password_token =
+      caller != nullptr && caller->etcd.password.has_value() && caller->etcd.password->token_id == token_id;
+  if (!token_id.empty() && !is_password_token && !rows.tokens.contains(token_id)) return kInvalidAuthToken();
+  const bool is_root = caller != nullptr && caller->IsKeyspaceRoot() && !caller->keyspace_read_only &&
+                       KeyspaceOfUser(*caller) == keyspace;
+  return is_root ? absl::OkStatus() : kPermissionDenied();
 }
 
 absl::Status CheckEtcdShare(const AuthRows& before, const AuthRows& after) {

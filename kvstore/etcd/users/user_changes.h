@@ -55,6 +55,11 @@ absl::Status ApplyChange(const etcdserverpb::AuthRoleGrantPermissionRequest& req
 absl::Status ApplyChange(const etcdserverpb::AuthRoleRevokePermissionRequest& request, const UserChangeContext& context,
                          AuthRows& rows);
 
+// The caller was admitted under its node's cached policy, which may be outdated. This checks it against the rows that
+// it is about to change. `token_id` is empty unless it has sent a token, and `user` is empty for an anonymous caller.
+absl::Status CheckCallerIsRoot(const std::string& user, const std::string& token_id, const std::string& keyspace,
+                               const AuthRows& rows);
+
 // kNoSpace if the rows have grown beyond etcd's share of their limits.
 absl::Status CheckEtcdShare(const AuthRows& before, const AuthRows& after);
 

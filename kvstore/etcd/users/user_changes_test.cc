@@ -106,6 +106,31 @@ TEST_F(UserChangesTest, AUserLeavesItsRolesBehindWithItsKeyspace) {
   AddRoot("mover", "blue");
   ASSERT_TRUE(ChangeNatively("name: 'mover' revoke_keyspace { name: 'blue' } grant_keyspace { name: 'green' }").ok());
   EXPECT_FALSE(Policy().FindUser("mover")->IsKeyspaceRoot());
+  ASSERT_TRUE(ChangeNatively("name: 'mover' revoke_keyspace { name: 'green' }").ok());
+  ASSERT_NE(Policy().FindUser("mover"), nullptr);
+  ASSERT_TRUE(ChangeNatively("name: 'mover' grant_keyspace { name: 'blue' }").ok());
+  EXPECT_TRUE(Policy().FindUser("mover")->IsLimitedToRanges());
+}
+
+TEST_F(UserChangesTest, AUserWithAPasswordGetsNoNativeRole) {
+  AddRoot("root");
+  *rows_.users["root"].mutable_etcd()->mutable_password() =
+      NewVerifier(HashPassword("pw", SecureRandomBytes, 4).value(), SecureRandomBytes).value();
+  EXPECT_TRUE(absl::IsFailedPrecondition(ChangeNatively("name: 'root' grant_roles: 'admin'")));
+}
+
+TEST_F(UserChangesTest, TheCallerOfAChangeIsCheckedAgainstTheCurrentRows) {
+  AddRoot("root");
+  AddRoot("second");
+  EXPECT_EQ(CheckCallerIsRoot("", "", "default", rows_), absl::OkStatus());
+  ASSERT_TRUE(Change<pb::AuthEnableRequest>("").ok());
+  EXPECT_EQ(CheckCallerIsRoot("", "", "default", rows_), kUserNameEmpty());
+  EXPECT_EQ(CheckCallerIsRoot("admin", "", "default", rows_), absl::OkStatus());
+  EXPECT_EQ(CheckCallerIsRoot("second", "", "default", rows_), absl::OkStatus());
+  EXPECT_EQ(CheckCallerIsRoot("second", "", "blue", rows_), kPermissionDenied());
+  EXPECT_EQ(CheckCallerIsRoot("second", "revoked", "default", rows_), kInvalidAuthToken());
+  ASSERT_TRUE(Change<pb::AuthUserRevokeRoleRequest>("name: 'second' role: 'root'").ok());
+  EXPECT_EQ(CheckCallerIsRoot("second", "", "default", rows_), kPermissionDenied());
 }
 
 TEST_F(UserChangesTest, OnlyTheDefaultKeyspaceSwitchesAuthentication) {
@@ -165,6 +190,18 @@ TEST_F(UserChangesTest, AnImportKeepsPasswordsAndRangesAndMayBeRepeated) {
     EXPECT_TRUE(app.etcd.readable.Contains(KeyBounds{"a", "c"}) && app.etcd.writable.Contains(KeyBounds{"a", "c"}));
     EXPECT_EQ(policy.FindToken(TokenOfPassword(*app.etcd.password, "pw").value())->user->name, "app");
   }
+}
+
+TEST_F(UserChangesTest, AnImportHarmsNoExistingUser) {
+  AddRoot("root");
+  ASSERT_TRUE(Change<pb::AuthEnableRequest>("").ok());
+  EXPECT_THAT(std::string(Import("keyspace: 'default' users { name: 'root' }").status().message()),
+              HasSubstr("would have no root"));
+  const std::string role_on = "keyspace: 'default' roles { name: 'app' permissions { read: true key: ";
+  ASSERT_TRUE(Import(role_on + "'a' } } users { name: 'u' roles: 'app' }").ok());
+  EXPECT_TRUE(Import(role_on + "'a' } }").ok());
+  EXPECT_THAT(std::string(Import(role_on + "'secret' } }").status().message()), HasSubstr("existing user \"u\""));
+  EXPECT_THAT(Import(role_on + "'b' } } users { name: 'u' roles: 'app' }")->replaced_users(), ElementsAre("u"));
 }
 
 TEST_F(UserChangesTest, AnImportRefusesToLeaveKeysOpenOrWithoutARoot) {

@@ -42,6 +42,7 @@ class UserImport {
       : request_(request),
         context_{.keyspace = request.keyspace(), .tls_required = tls_required},
         random_(random),
+        before_(rows),
         rows_(rows) {}
 
   absl::StatusOr<auth::v1::ImportEtcdUsersResponse> Run() && {
@@ -51,6 +52,7 @@ class UserImport {
     for (const ImportRequest::EtcdUser& user : request_.users()) {
       if (absl::Status added = AddUser(user); !added.ok()) return added;
     }
+    if (absl::Status safe = CheckOtherUsers(); !safe.ok()) return safe;
     if (absl::Status safe = KeepProtection(); !safe.ok()) return safe;
     return std::move(response_);
   }
@@ -100,7 +102,10 @@ class UserImport {
     }
     // A repeated import replaces its users. A user that an administrator has made is never replaced.
     const internal::v1::UserRow* earlier = FindManagedUser(rows_, context_.keyspace, user.name());
-    if (earlier != nullptr && earlier->etcd().limited()) auth::DeleteUser(rows_, user.name()).IgnoreError();
+    if (earlier != nullptr && earlier->etcd().limited()) {
+      auth::DeleteUser(rows_, user.name()).IgnoreError();
+      response_.add_replaced_users(user.name());
+    }
 
     etcdserverpb::AuthUserAddRequest addition;
     addition.set_name(user.name());
@@ -134,19 +139,42 @@ class UserImport {
     return absl::OkStatus();
   }
 
-  bool HasRoot() const {
+  // A user that the import leaves as it is must not gain or lose ranges because its role is replaced.
+  absl::Status CheckOtherUsers() const {
+    for (const auto& [name, user] : before_.users) {
+      const bool replaced = std::ranges::count(response_.replaced_users(), name) > 0;
+      if (replaced || user.keyspace() != context_.keyspace) continue;
+      for (const std::string& role : user.etcd().roles()) {
+        const auto earlier = before_.roles.find(EtcdRoleName(context_.keyspace, role));
+        if (earlier == before_.roles.end() || role == kEtcdRootRole) continue;
+        if (earlier->second.SerializeAsString() == rows_.roles.at(earlier->first).SerializeAsString()) continue;
+        return absl::FailedPreconditionError(
+            absl::StrCat("the snapshot would change the role ", Quoted(role), " of the existing user ", Quoted(name),
+                         "; nothing was imported; revoke that role from the user, or add --skip-users"));
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  bool HasRoot(const AuthRows& rows) const {
     // The admin certificate is a root of the default keyspace.
     if (context_.tls_required && context_.keyspace == kDefaultKeyspace) return true;
-    return std::ranges::any_of(rows_.users, [this](const auto& entry) {
+    return std::ranges::any_of(rows.users, [&](const auto& entry) {
       const internal::v1::UserRow& user = entry.second;
       const auto& roles = user.etcd().roles();
       const bool has_root_role = std::find(roles.begin(), roles.end(), kEtcdRootRole) != roles.end();
-      return user.keyspace() == context_.keyspace && (has_root_role || rows_.PermissionsOf(user).admin);
+      return user.keyspace() == context_.keyspace && (has_root_role || rows.PermissionsOf(user).admin);
     });
   }
 
   // Keys that needed a login in etcd shall need one here, and somebody must be able to manage their users.
   absl::Status KeepProtection() {
+    if ((before_.etcd_auth_enabled || context_.tls_required) && HasRoot(before_) && !HasRoot(rows_)) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("keyspace ", context_.keyspace,
+                       " would have no root, because the snapshot replaces its roots by users without the role root; "
+                       "nothing was imported; first give that role to a user with another name, or add --skip-users"));
+    }
     if (!request_.authentication_enabled() || request_.allow_unprotected()) return absl::OkStatus();
     // The setting holds for the whole port, so an import into another keyspace would lock out the default one's
     // clients.
@@ -157,10 +185,10 @@ class UserImport {
     if (!rows_.etcd_auth_enabled && !context_.tls_required) {
       return absl::FailedPreconditionError(
           "etcd required authentication, but this cluster does not, so anybody could read and write these keys; "
-          "nothing "
-          "was imported; make the nodes require TLS, or run `etcdctl auth enable`, or add --allow-unprotected");
+          "nothing was imported; make the nodes require TLS, or run `etcdctl auth enable`, or add "
+          "--allow-unprotected");
     }
-    if (HasRoot()) return absl::OkStatus();
+    if (HasRoot(rows_)) return absl::OkStatus();
     return absl::FailedPreconditionError(
         absl::StrCat("keyspace ", context_.keyspace,
                      " would have no root, because the names of the snapshot's roots are taken in this "
@@ -171,6 +199,7 @@ class UserImport {
   const ImportRequest& request_;
   const UserChangeContext context_;
   const RandomBytes& random_;
+  const AuthRows before_;
   AuthRows& rows_;
   auth::v1::ImportEtcdUsersResponse response_;
 };

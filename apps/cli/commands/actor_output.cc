@@ -16,19 +16,11 @@ namespace {
 
 constexpr size_t kMaxActorJsonBytes = 200;
 
-std::string ActorTimeText(int64_t unix_ms) {
-  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms), absl::UTCTimeZone());
-}
-
-// A table shortens it, since a payload may have a megabyte.
 std::string PayloadText(const actor::v1::StoredPayload& payload, Format format) {
   const std::string& json = payload.json();
   if (json.empty() && payload.size_bytes() == 0) return "(empty)";
   if (json.empty()) return absl::StrCat("(", SizeText(payload.size_bytes()), ", not decoded)");
-  if (format != Format::kTable || json.size() <= kMaxActorJsonBytes) return json;
-  size_t size = kMaxActorJsonBytes;
-  while (size > 0 && (json[size] & 0xc0) == 0x80) --size;
-  return absl::StrCat(json.substr(0, size), "… (", Grouped(json.size()), " bytes)");
+  return ShortenedJson(json, format);
 }
 
 std::string HostText(const actor::v1::DescribeActorResponse& actor) {
@@ -84,6 +76,17 @@ void PrintActorRow(Printer& print, Table& table, const google::protobuf::Message
 }
 
 }  // namespace
+
+std::string ActorTimeText(int64_t unix_ms) {
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms), absl::UTCTimeZone());
+}
+
+std::string ShortenedJson(const std::string& json, Format format) {
+  if (format != Format::kTable || json.size() <= kMaxActorJsonBytes) return json;
+  size_t size = kMaxActorJsonBytes;
+  while (size > 0 && (json[size] & 0xc0) == 0x80) --size;
+  return absl::StrCat(json.substr(0, size), "… (", Grouped(json.size()), " bytes)");
+}
 
 void PrintActorDescription(Printer& print, const actor::v1::DescribeActorResponse& actor) {
   if (print.format() == Format::kJson) {

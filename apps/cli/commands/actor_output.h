@@ -2,12 +2,18 @@
 #ifndef TROUPE_APPS_CLI_COMMANDS_ACTOR_OUTPUT_H_
 #define TROUPE_APPS_CLI_COMMANDS_ACTOR_OUTPUT_H_
 
+#include <cstdint>
 #include <string>
 
 #include "apps/cli/output/console.h"
 #include "troupe/actor/v1/virtual.pb.h"
 
 namespace troupe {
+
+// In UTC, with milliseconds.
+std::string ActorTimeText(int64_t unix_ms);
+// Shortens `json` in the table format, since a payload may have a megabyte.
+std::string ShortenedJson(const std::string& json, Format format);
 
 void PrintActorDescription(Printer& print, const actor::v1::DescribeActorResponse& actor);
 void PrintActorStatus(Printer& print, const actor::v1::ActorStatus& status);

@@ -13,6 +13,8 @@ namespace troupe {
 
 // The part of TYPE:ID before the colon; all of a name without one.
 inline std::string TypePartOf(const std::string& name) { return name.substr(0, name.find(':')); }
+// The part of TYPE:ID after the first colon.
+inline std::string IdPartOf(const std::string& name) { return name.substr(name.find(':') + 1); }
 
 // The names by which ask and tell take the type's messages.
 std::vector<std::string> MessageNames(const actor::v1::VirtualTypeInfo& type);

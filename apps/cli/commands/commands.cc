@@ -69,6 +69,7 @@ static std::vector<Command> ListCommands(NodeControl control) {
   TROUPE_COMMAND("Actors", DefineAsk);
   TROUPE_COMMAND("Actors", DefineTell);
   TROUPE_COMMAND("Actors", DefineActor);
+  TROUPE_COMMAND("Actors", DefineWorkflow);
   TROUPE_COMMAND("Pub/sub", DefinePublish);
   TROUPE_COMMAND("Pub/sub", DefineSubscribe);
   TROUPE_COMMAND("Pub/sub", DefineSubscriptions);

@@ -55,6 +55,9 @@ struct Argument {
     kMessage,
     // A type of virtual actor, or TYPE:ID. Tab completes types, and at the prompt also IDs.
     kVirtualActor,
+    // The type of a workflow, and after it the ID of a run. Tab completes types, and at the prompt also IDs.
+    kWorkflow,
+    kRunId,
     // A command or another topic of help.
     kTopic,
     // A shell that can complete our commands.

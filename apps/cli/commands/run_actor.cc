@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "apps/cli/commands/actor_output.h"
+#include "apps/cli/commands/actor_pages.h"
 #include "apps/cli/commands/actor_types.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/run_actor_changes.h"
@@ -20,26 +21,11 @@
 namespace troupe {
 namespace {
 
-constexpr uint64_t kDefaultActorItems = 100;
-constexpr uint64_t kMaxActorItemsInPage = 1000;
 constexpr absl::Duration kLongestStatusPoll = absl::Seconds(20);
-
-// Nothing is stored under a mistyped name either, so an empty answer is checked for that.
-ExitCode NothingStored(CommandCall call, const std::string& name, std::string_view note) {
-  if (const std::optional<std::string> error = UnknownTypeError(call, TypePartOf(name))) {
-    return call.print.Error(*error, ExitCode::kNo);
-  }
-  if (call.print.format() == Format::kTable) call.print.Note(note);
-  return ExitCode::kDone;
-}
 
 // Completion leaves a colon behind a type.
 bool NamesType(const std::string& word) {
   return !TypePartOf(word).empty() && word.size() <= TypePartOf(word).size() + 1;
-}
-
-std::string AfterFlag(CommandCall call) {
-  return call.invocation.Has("--after") ? call.invocation.flags.find("--after")->second.text : "";
 }
 
 // Each prints the items of a page, and returns their number.
@@ -64,51 +50,13 @@ int PrintItems(Printer& print, Table& table, const actor::v1::ListDeadLettersReq
   return page.dead_letters_size();
 }
 
-// Makes the request ask for the next page, and returns the flag that does so. That is empty after the last page.
-template <typename Response, typename Request>
-std::string TurnPage(const Response& page, Request& request) {
-  if constexpr (requires { page.next_page_token(); }) {
-    request.set_page_token(page.next_page_token());
-    if (!page.next_page_token().empty()) return "--after=" + Harmless(page.next_page_token());
-  }
-  if constexpr (requires { page.next(); }) {
-    request.set_from(page.next());
-    if (page.next() != 0) return absl::StrCat("--from=", page.next());
-  }
-  return "";
-}
-
-// Prints page after page, up to --limit.
 template <typename Request, typename Response>
-ExitCode PrintActorPages(CommandCall call,
-                         absl::StatusOr<Response> (VirtualActorApi::*read)(const Request&, absl::Duration),
-                         Request request, Table table, std::string_view if_empty) {
-  const std::string& name = call.invocation.arguments[0].text;
-  const uint64_t limit = call.invocation.NumberOf("--limit", kDefaultActorItems);
-  uint64_t shown = 0;
-  for (std::string previous;;) {
-    const uint64_t wanted = limit == 0 ? kMaxActorItemsInPage : std::min(limit - shown, kMaxActorItemsInPage);
-    request.set_page_size(static_cast<uint32_t>(wanted));
-    const absl::StatusOr<Response> page = (call.virtual_actors->*read)(request, call.invocation.settings.timeout);
-    if (!page.ok()) return ActorRequestFailed(call, page.status(), name);
-    if constexpr (requires { request.sorted(); }) {
-      if (request.sorted() && page->summaries_size() != page->actors_size()) {
-        return call.print.Error("--attention: the node runs release 0.3; upgrade it, or choose another with --endpoint",
-                                ExitCode::kRefused);
-      }
-    }
-    shown += static_cast<uint64_t>(PrintItems(call.print, table, request, *page));
-    table.Print(call.print);
-    if (call.print.interrupted()) return call.print.Interrupted();
-    const std::string next = TurnPage(*page, request);
-    if (next.empty()) return shown == 0 ? NothingStored(call, name, if_empty) : ExitCode::kDone;
-    if (limit != 0 && shown >= limit) {
-      call.print.Note(absl::StrCat(Grouped(shown), " shown, more: ", next));
-      return ExitCode::kDone;
-    }
-    if (next == previous) return call.print.Error("the server keeps returning the same page", ExitCode::kRefused);
-    previous = next;
-  }
+ExitCode PrintActorListing(CommandCall call,
+                           absl::StatusOr<Response> (VirtualActorApi::*read)(const Request&, absl::Duration),
+                           const Request& request, const Table& table, std::string_view if_empty) {
+  return PrintActorPages(call, read, request, table, if_empty, [&](Table& rows, const Response& page) {
+    return PrintItems(call.print, rows, request, page);
+  });
 }
 
 ExitCode ListActorTypes(CommandCall call) {
@@ -140,11 +88,11 @@ ExitCode ListActorsOfType(CommandCall call) {
   if (call.invocation.Has("--attention")) {
     request.set_sorted(true);
     request.set_needing_attention(true);
-    return PrintActorPages(call, &VirtualActorApi::ListVirtualActors, request, ActorSummaryTable(),
-                           "no actor of this type needs attention");
+    return PrintActorListing(call, &VirtualActorApi::ListVirtualActors, request, ActorSummaryTable(),
+                             "no actor of this type needs attention");
   }
-  return PrintActorPages(call, &VirtualActorApi::ListVirtualActors, request, ActorNameTable(),
-                         "no actor of this type has stored anything");
+  return PrintActorListing(call, &VirtualActorApi::ListVirtualActors, request, ActorNameTable(),
+                           "no actor of this type has stored anything");
 }
 
 ExitCode DescribeVirtualActor(CommandCall call) {
@@ -191,20 +139,21 @@ ExitCode ListDeadLettersOfType(CommandCall call, const std::string& word) {
   actor::v1::ListDeadLettersRequest request;
   request.set_type(TypePartOf(word));
   request.set_page_token(AfterFlag(call));
-  return PrintActorPages(call, &VirtualActorApi::ListDeadLetters, request, DeadLetterOfTypeTable(), "no dead letters");
+  return PrintActorListing(call, &VirtualActorApi::ListDeadLetters, request, DeadLetterOfTypeTable(),
+                           "no dead letters");
 }
 
 ExitCode ListActorDeadLetters(CommandCall call) {
   const std::string& name = call.invocation.arguments[0].text;
   if (NamesType(name)) return ListDeadLettersOfType(call, name);
-  return PrintActorPages(call, &VirtualActorApi::ListDeadLetters,
-                         NumberedPageRequest<actor::v1::ListDeadLettersRequest>(call), DeadLetterTable(),
-                         "no dead letters");
+  return PrintActorListing(call, &VirtualActorApi::ListDeadLetters,
+                           NumberedPageRequest<actor::v1::ListDeadLettersRequest>(call), DeadLetterTable(),
+                           "no dead letters");
 }
 
 ExitCode ListActorEvents(CommandCall call) {
-  return PrintActorPages(call, &VirtualActorApi::ReadEvents, NumberedPageRequest<actor::v1::ReadEventsRequest>(call),
-                         ActorEventTable(), "no events");
+  return PrintActorListing(call, &VirtualActorApi::ReadEvents, NumberedPageRequest<actor::v1::ReadEventsRequest>(call),
+                           ActorEventTable(), "no events");
 }
 
 // Checks what depends on whether the first argument names a type or an actor.

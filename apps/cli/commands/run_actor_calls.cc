@@ -1,4 +1,6 @@
 // The commands ask and tell.
+#include "apps/cli/commands/run_actor_calls.h"
+
 #include <string>
 #include <utility>
 
@@ -19,8 +21,7 @@ struct CallAdvice {
   std::string remedy;  // empty if only the application knows
 };
 
-CallAdvice AdviceFor(CommandCall call, const absl::Status& status, CallError::Reason reason) {
-  const std::string& name = call.invocation.arguments[0].text;
+CallAdvice AdviceFor(CommandCall call, const std::string& name, const absl::Status& status, CallError::Reason reason) {
   const bool is_virtual = ActorApi::IsVirtual(name);
   if (NoNodeAnswered(status)) {
     return {ExitCode::kNoConnection, "start a node, or choose another with --endpoint=HOST:PORT or TROUPE_ENDPOINT"};
@@ -75,27 +76,8 @@ const char* RetryWarning(const Invocation& invocation) {
   return "if you retry, the actor may handle it twice; with --idempotency-key from the start, a durable one does not";
 }
 
-ExitCode PrintCallFailure(CommandCall call, const absl::Status& status) {
-  const CallError error = ActorApi::CallErrorOf(status);
-  const std::string_view cause(status.message().data(), status.message().size());
-  if (call.print.format() == Format::kJson) {
-    JsonObject json;
-    json.Bool("ok", false).Text("code", absl::StatusCodeToString(status.code()));
-    json.Text("reason", CallError::Reason_Name(error.reason()));
-    json.Text("delivery", CallError::Delivery_Name(error.delivery()));
-    call.print.Line(json.Text("error", cause).ToString());
-  }
-  if (absl::IsUnauthenticated(status) || absl::IsPermissionDenied(status)) {
-    // An actor may reply with these codes too.
-    if (error.reason() != CallError::APPLICATION) return call.print.Failed(status, Effect::kReads);
-  }
-  const CallAdvice advice = AdviceFor(call, status, error.reason());
-  std::string text = Harmless(cause);
-  if (!advice.remedy.empty()) absl::StrAppend(&text, "\n  ", advice.remedy);
-  if (error.delivery() == CallError::MAYBE_DELIVERED) absl::StrAppend(&text, "\n  ", RetryWarning(call.invocation));
-  // Scripts retry what was rejected for overload, which is safe only if no handler has started.
-  const bool may_have_run = error.reason() == CallError::OVERLOADED && error.delivery() == CallError::MAYBE_DELIVERED;
-  return call.print.Error(text, may_have_run ? ExitCode::kUnavailable : advice.code);
+ExitCode AskOrTellFailed(CommandCall call, const absl::Status& status) {
+  return PrintCallFailure(call, call.invocation.arguments[0].text, status, RetryWarning(call.invocation));
 }
 
 // Calls `send` with the command's actor, message, payload and options.
@@ -120,12 +102,12 @@ ExitCode CallActor(CommandCall call, Send send) {
     json = DecodeTextFile(*std::move(json));
     if (json.ok() && !IsUtf8(*json)) json = absl::InvalidArgumentError("the payload is not UTF-8");
     if (!json.ok()) {
-      return PrintCallFailure(call,
-                              ActorApi::WithCallError(json.status(), CallError::MALFORMED, CallError::NOT_DELIVERED));
+      return AskOrTellFailed(call,
+                             ActorApi::WithCallError(json.status(), CallError::MALFORMED, CallError::NOT_DELIVERED));
     }
   }
   const absl::Status status = send(arguments[0].text, arguments[1].text, *std::move(json), options);
-  return status.ok() ? ExitCode::kDone : PrintCallFailure(call, status);
+  return status.ok() ? ExitCode::kDone : AskOrTellFailed(call, status);
 }
 
 constexpr Flag kCallNodeFlag = {"--node", "NAME", "call a named actor's instance on this node", Argument::Kind::kNode};
@@ -139,6 +121,30 @@ std::vector<Argument> ActorCallArguments() {
 }
 
 }  // namespace
+
+ExitCode PrintCallFailure(CommandCall call, const std::string& name, const absl::Status& status,
+                          std::string_view on_retry) {
+  const CallError error = ActorApi::CallErrorOf(status);
+  const std::string_view cause(status.message().data(), status.message().size());
+  if (call.print.format() == Format::kJson) {
+    JsonObject json;
+    json.Bool("ok", false).Text("code", absl::StatusCodeToString(status.code()));
+    json.Text("reason", CallError::Reason_Name(error.reason()));
+    json.Text("delivery", CallError::Delivery_Name(error.delivery()));
+    call.print.Line(json.Text("error", cause).ToString());
+  }
+  if (absl::IsUnauthenticated(status) || absl::IsPermissionDenied(status)) {
+    // An actor may reply with these codes too.
+    if (error.reason() != CallError::APPLICATION) return call.print.Failed(status, Effect::kReads);
+  }
+  const CallAdvice advice = AdviceFor(call, name, status, error.reason());
+  std::string text = Harmless(cause);
+  if (!advice.remedy.empty()) absl::StrAppend(&text, "\n  ", advice.remedy);
+  if (error.delivery() == CallError::MAYBE_DELIVERED) absl::StrAppend(&text, "\n  ", Absl(on_retry));
+  // Scripts retry what was rejected for overload, which is safe only if no handler has started.
+  const bool may_have_run = error.reason() == CallError::OVERLOADED && error.delivery() == CallError::MAYBE_DELIVERED;
+  return call.print.Error(text, may_have_run ? ExitCode::kUnavailable : advice.code);
+}
 
 static ExitCode RunAsk(CommandCall call) {
   return CallActor(call, [&](const auto& name, const auto& message, std::string json, const auto& options) {

@@ -1,6 +1,8 @@
-// topic: lists, describes, creates, updates and deletes durable topics, and moves and deletes their cursors.
+// topic: lists, describes, creates, updates and deletes durable topics, moves and deletes their cursors, and creates
+// feeds.
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -8,6 +10,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "apps/cli/commands/actor_types.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/messaging_input.h"
 #include "apps/cli/commands/placement_output.h"
@@ -32,12 +35,27 @@ uint64_t LostMessages(const TopicInfo& topic, const TopicInfo::Consumer& consume
   return topic.first() - std::min(topic.first(), consumer.next());
 }
 
+std::string FeedJson(const TopicInfo::Feed& feed) {
+  return JsonObject()
+      .Text("to", feed.actor_type())
+      .Text("method", feed.method())
+      .Text("paused", feed.paused())
+      .ToString();
+}
+
+std::string FeedText(const TopicInfo::Consumer& consumer) {
+  const TopicInfo::Feed& feed = consumer.feed();
+  return absl::StrCat(Escaped(consumer.name()), " calls ", Escaped(feed.method()), " of ", Escaped(feed.actor_type()),
+                      ":SUBJECT", feed.paused().empty() ? "" : "; paused: " + Harmless(feed.paused()));
+}
+
 std::string TopicJson(const TopicInfo& topic) {
   std::vector<std::string> consumers;
   for (const TopicInfo::Consumer& consumer : topic.consumers()) {
     JsonObject json;
     json.Text("name", consumer.name()).Number("next", consumer.next());
     json.Number("lag", MessagesFrom(topic, consumer.next())).Number("lost", LostMessages(topic, consumer));
+    if (consumer.has_feed()) json.Raw("feed", FeedJson(consumer.feed()));
     consumers.push_back(json.ToString());
   }
   JsonObject json;
@@ -118,6 +136,7 @@ ExitCode DescribeDurableTopic(CommandCall call) {
   }
   table.Print(print);
   for (const TopicInfo::Consumer& consumer : topic->consumers()) {
+    if (consumer.has_feed()) PrintLabeled(print, "Feed", FeedText(consumer));
     const uint64_t lost = LostMessages(*topic, consumer);
     if (lost == 0) continue;
     PrintLabeled(
@@ -287,6 +306,38 @@ ExitCode DeleteTopicConsumer(CommandCall call) {
   return *deleted ? ExitCode::kDone : ExitCode::kNo;
 }
 
+ExitCode CreateTopicFeed(CommandCall call) {
+  const Invocation& invocation = call.invocation;
+  if (!invocation.Has("--to") || !invocation.Has("--method")) {
+    return UsageError(call, "feed needs --to=TYPE and --method=METHOD");
+  }
+  const std::string& name = invocation.arguments[0].text;
+  const std::string& consumer = invocation.arguments[1].text;
+  const std::string type = invocation.ValuesOf("--to").back();
+  const std::string method = invocation.ValuesOf("--method").back();
+  const absl::StatusOr<bool> created =
+      call.messaging->topic(name).Feed(consumer, type, method, invocation.settings.timeout);
+  if (!created.ok()) {
+    const ExitCode code = MessagingFailed(call.print, created.status(), "topic describe");
+    if (absl::IsAlreadyExists(created.status())) {
+      call.print.Note("  choose another CONSUMER, or first end its feed with troupe topic delete-consumer");
+    }
+    return code;
+  }
+  if (call.print.format() == Format::kJson) {
+    JsonObject json;
+    json.Text("topic", name).Text("consumer", consumer).Text("to", type).Text("method", method);
+    call.print.Line(json.Bool("created", *created).ToString());
+  } else {
+    call.print.Ok(absl::StrCat(ConsumerText(invocation), *created ? " now feeds " : " already feeds ", Escaped(type)));
+  }
+  // The node accepts a type that it does not know yet, so a misspelled one would go unnoticed.
+  if (const std::optional<std::string> unknown = UnknownTypeError(call, type)) {
+    call.print.Note("note: the feed waits, because " + *unknown);
+  }
+  return ExitCode::kDone;
+}
+
 // An unset shell variable must not change what is read or written.
 absl::Status CheckNoFlagIsEmpty(Invocation& invocation) {
   for (const Flag& flag : invocation.command->flags) {
@@ -325,6 +376,11 @@ Command DefineTopic() {
        {topic, messages},
        {"--subject", "--idempotency-key"}},
       {"read", RunTopicRead, "print the messages: sequence number, time, subject and data", {topic}, reading},
+      {"feed",
+       CreateTopicFeed,
+       "deliver each message to the durable actor of its subject",
+       {topic, consumer},
+       {"--to", "--method"}},
       {.name = "seek",
        .run = SeekTopicConsumer,
        .summary = "move a cursor to oldest, end or a sequence number",
@@ -332,7 +388,7 @@ Command DefineTopic() {
        .consequence = TopicSeekConsequence},
       {.name = "delete-consumer",
        .run = DeleteTopicConsumer,
-       .summary = "delete a cursor; exit with 1 if there is none",
+       .summary = "delete a cursor and its feed; exit with 1 if there is none",
        .arguments = {topic, consumer},
        .consequence = ConsumerDeleteConsequence},
   };
@@ -350,7 +406,9 @@ Command DefineTopic() {
                 {"--filter", "PATTERN", "read: only messages whose subjects match, such as 'eu.*'"},
                 {"--limit", "N", "read: exit after N messages; with --consumer, use this instead of head",
                  Argument::Kind::kNumber},
-                {"--follow", "", "read: keep printing new messages until Ctrl-C"}},
+                {"--follow", "", "read: keep printing new messages until Ctrl-C"},
+                {"--to", "TYPE", "feed: the durable actor type that gets the messages"},
+                {"--method", "METHOD", "feed: the method that gets each message's data as its JSON argument"}},
       .subcommands = subcommands,
       .summary_column = 34,
       .summary = "manage durable topics, append messages and read them",
@@ -360,7 +418,10 @@ Command DefineTopic() {
           "subscribe.\n\n"
           "A consumer is a named cursor that the topic stores. With --consumer, read continues where that\n"
           "consumer has stopped. A running consumer follows a seek after its current batch. Stop a\n"
-          "consumer before you delete its cursor, or it starts again at the oldest message.",
+          "consumer before you delete its cursor, or it starts again at the oldest message.\n\n"
+          "A feed is a consumer that the cluster runs. It sends each message once, and in order, to the\n"
+          "actor TYPE:SUBJECT, or to TYPE:_ if the subject is missing or no valid ID. Data that is not JSON\n"
+          "becomes a dead letter of that actor. Repeating the command has no effect.",
       .examples =
           "topic list\n"
           "topic describe orders\n"
@@ -370,6 +431,7 @@ Command DefineTopic() {
           "topic append orders '{\"id\":17}' --subject=eu.created\n"
           "topic read orders --from=100 --limit=10\n"
           "topic read orders --consumer=billing --follow -o json\n"
+          "topic feed orders mail --to=mailer --method=send\n"
           "topic seek orders billing end\n"
           "topic delete-consumer orders billing"};
 }

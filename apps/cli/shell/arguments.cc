@@ -258,7 +258,8 @@ class Parser {
     const size_t equals = text.find('=');
     const std::string name = LongName(text.substr(0, equals));
     const Flag* const own = invocation_.command == nullptr ? nullptr : FindFlag(invocation_.command->flags, name);
-    const Flag* const flag = FindAnyFlag(name);
+    // Commands may differ in whether a flag needs a value: that of --wait is optional only for workflow.
+    const Flag* const flag = own != nullptr ? own : FindAnyFlag(name);
     if (flag == nullptr) return NoSuchFlag(name);
     const bool of_program = FindFlag(CommonFlags(), name) != nullptr || FindFlag(StartFlags(), name) != nullptr;
     if (own == nullptr && !of_program) return NotAFlagOfThis(name);

@@ -20,6 +20,10 @@ constexpr char kNodes[] = "troupe --timeout=300ms members -o plain 2>/dev/null |
 constexpr char kExposedActors[] =
     "troupe --timeout=300ms actors -o json 2>/dev/null | grep json_template | cut -d'\"' -f8 | cut -d@ -f1";
 constexpr char kActorTypes[] = "troupe --timeout=300ms actor list -o plain 2>/dev/null | cut -f1 | sed 's/$/:/'";
+// The same test as IsWorkflowType.
+constexpr char kWorkflowTypes[] =
+    "troupe --timeout=300ms actor list -o plain 2>/dev/null | grep -w start | grep -w signal | grep -w cancel | cut "
+    "-f1";
 
 // A shell inserts what all words share, so the last key must be among them.
 std::string ListKeysIn(const char* prefix) {
@@ -91,6 +95,9 @@ std::string ForBash() {
   const auto from_cluster = [&cases](const std::string& from) {
     absl::StrAppend(&cases, "      [[ $word == -* ]] || mapfile -t words < <(", from, ")\n");
   };
+  const auto also_from_cluster = [&cases](const std::string& from) {
+    absl::StrAppend(&cases, "      [[ $word == -* ]] || mapfile -t -O ${#words[@]} words < <(", from, ")\n");
+  };
   for (const Command& command : Commands(NodeControl::kNone)) {
     commands.emplace_back(command.name);
     absl::StrAppend(&cases, "    ", Absl(command.name),
@@ -99,9 +106,8 @@ std::string ForBash() {
     if (Takes(command, Argument::Kind::kKey)) from_cluster("{ " + ListKeysIn("\"$word\"") + "; } | uniq");
     if (Takes(command, Argument::Kind::kNode)) from_cluster(kNodes);
     if (Takes(command, Argument::Kind::kActor)) from_cluster(kExposedActors);
-    if (TakesVirtualActor(command)) {
-      absl::StrAppend(&cases, "      [[ $word == -* ]] || mapfile -t -O ${#words[@]} words < <(", kActorTypes, ")\n");
-    }
+    if (TakesVirtualActor(command)) also_from_cluster(kActorTypes);
+    if (Takes(command, Argument::Kind::kWorkflow)) also_from_cluster(kWorkflowTypes);
     absl::StrAppend(&cases, "      ;;\n");
   }
   std::vector<Flag> start = CommonFlags();
@@ -149,6 +155,9 @@ std::string ForZsh() {
     if (Takes(command, Argument::Kind::kNode)) absl::StrAppend(&cases, "      compadd -- $(", kNodes, ")\n");
     if (Takes(command, Argument::Kind::kActor)) absl::StrAppend(&cases, "      compadd -- $(", kExposedActors, ")\n");
     if (TakesVirtualActor(command)) absl::StrAppend(&cases, "      compadd -S '' -- $(", kActorTypes, ")\n");
+    if (Takes(command, Argument::Kind::kWorkflow)) {
+      absl::StrAppend(&cases, "      compadd -- $(", kWorkflowTypes, ")\n");
+    }
     absl::StrAppend(&cases, "      compadd -- ", ChoicesFor(command), "\n      ;;\n");
   }
   return absl::StrCat(
@@ -199,6 +208,7 @@ std::string ForFish() {
     if (Takes(command, Argument::Kind::kNode)) add_words(absl::StrCat("(", kNodes, ")"));
     if (Takes(command, Argument::Kind::kActor)) add_words(absl::StrCat("(", kExposedActors, ")"));
     if (TakesVirtualActor(command)) add_words(absl::StrCat("(", kActorTypes, ")"));
+    if (Takes(command, Argument::Kind::kWorkflow)) add_words(absl::StrCat("(", kWorkflowTypes, ")"));
     if (const std::string choices = ChoicesFor(command); !choices.empty()) add_words(choices);
   }
   return script;
@@ -227,7 +237,7 @@ Command DefineCompletion() {
           .arguments = {{.name = "SHELL", .kind = Argument::Kind::kShell}},
           .summary = "print a completion script for bash, zsh or fish",
           .details =
-              "The script completes commands, flags, keys, and the names of nodes and actors.\n"
+              "The script completes commands, flags, keys, and the names of nodes, actors and workflows.\n"
               "It looks up names with the TROUPE_* variables, and offers none if that takes over 300ms.\n"
               "For zsh, add this to ~/.zshrc, after compinit: source <(troupe completion zsh)",
           .examples =

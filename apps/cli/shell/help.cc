@@ -107,14 +107,14 @@ on a pipe never ask.
      R"(Exit codes
     0  success
     1  the key or actor does not exist, the condition failed, the actor replied with an error,
-       or publish --ack was not acknowledged
+       publish --ack was not acknowledged, or an awaited workflow run failed or was cancelled
     2  usage error: an invalid command, flag, quote or file
     3  no endpoint is reachable, or the TLS handshake failed
     4  the request timed out, or the key's shard or the actor's node is unavailable;
        also overload after a handler has run. The error says if the call may have taken effect
     5  the server rejected the request: access denied, a limit, overload, a refused change, an error
     6  the cluster is unhealthy or not balanced, a drain is stuck, a verification failed,
-       or a backup would be incomplete
+       a workflow run did not end within --wait, or a backup would be incomplete
   124  lock or elect did not get the lock within --wait
   125  lock, elect or lease keepalive lost its lock or lease
   126  the command of lock or elect cannot be run; 127 if it was not found

@@ -30,6 +30,23 @@ std::string CauseOf(const nlohmann::json::exception& error) {
   return std::string(cause);
 }
 
+// The library takes a NUL for the end of the input, and would drop what follows it.
+absl::Status CheckNoNul(std::string_view text) {
+  const size_t nul = text.find('\0');
+  if (nul == std::string_view::npos) return absl::OkStatus();
+  return SyntaxError(nul + 1, R"(a NUL byte; in a string, write it as \u0000)");
+}
+
+// Ignores all of the parser's events but an error.
+struct SyntaxChecker : nlohmann::detail::json_sax_acceptor<nlohmann::json> {
+  bool parse_error(size_t byte, const std::string&, const nlohmann::json::exception& error) {
+    status = SyntaxError(byte, CauseOf(error));
+    return false;
+  }
+
+  absl::Status status;
+};
+
 // Receives the parser's events. Returning false stops the parser.
 class FieldCollector final : public nlohmann::json::json_sax_t {
  public:
@@ -203,16 +220,20 @@ JsonPrefix MeasureJsonPrefix(std::string_view text) {
   return {.valid = valid, .size = buffer.consumed()};
 }
 
+absl::Status CheckJson(std::string_view text) {
+  if (const absl::Status status = CheckNoNul(text); !status.ok()) return status;
+  SyntaxChecker checker;
+  nlohmann::json::sax_parse(text, &checker);
+  return checker.status;
+}
+
 const char* JsonTypeName(JsonType type) {
   constexpr const char* kNames[] = {"null", "a boolean", "a number", "a string", "an array", "an object"};
   return kNames[static_cast<size_t>(type)];
 }
 
 absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, const JsonLimits& limits) {
-  // The library takes a NUL for the end of the input, and would drop what follows it.
-  if (const size_t nul = text.find('\0'); nul != std::string_view::npos) {
-    return SyntaxError(nul + 1, R"(a NUL byte; in a string, write it as \u0000)");
-  }
+  if (const absl::Status status = CheckNoNul(text); !status.ok()) return status;
   FieldCollector collector(limits);
   nlohmann::json::sax_parse(text, &collector);
   return collector.Finish();

@@ -38,6 +38,9 @@ struct JsonLimits {
 // Returns the fields in order, duplicates included. An error is INVALID_ARGUMENT, and quotes none of the input.
 absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, const JsonLimits& limits = {});
 
+// Checks that `text` is exactly one JSON value, of any type and depth. The errors are those of ParseJsonFields.
+absl::Status CheckJson(std::string_view text);
+
 // A top-level array whose items are handed over one at a time, each with its own fields.
 struct StreamedJsonArray {
   std::string_view name;      // the object's field; empty if the input is the array itself

@@ -12,6 +12,7 @@
 #include "apps/cli/commands/actor_types.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/run_cluster.h"
+#include "apps/cli/commands/workflow_run.h"
 #include "apps/cli/shell/help.h"
 #include "clients/cpp/virtual_actor_api.h"
 #include "support/text.h"
@@ -117,6 +118,28 @@ std::vector<std::string> VirtualMessages(const std::string& name, VirtualActorAp
   return words;
 }
 
+std::vector<std::string> WorkflowTypes(VirtualActorApi& api) {
+  std::vector<std::string> words;
+  const auto listed = api.ListTypes(kWithin);
+  if (!listed.ok()) return words;
+  for (const actor::v1::VirtualTypeInfo& type : listed->types()) {
+    if (IsWorkflowType(type)) words.push_back(AsWord(type.name()));
+  }
+  return words;
+}
+
+void CompleteRunId(Completion& completion, const std::string& type, const std::string& word, VirtualActorApi& api) {
+  actor::v1::ListVirtualActorsRequest request;
+  request.set_type(type);
+  request.set_sorted(true);
+  request.set_id_prefix(word);
+  request.set_page_size(kMostKeys);
+  const auto page = api.ListVirtualActors(request, kWithin);
+  if (!page.ok()) return;
+  for (const std::string& name : page->actors()) completion.words.push_back(AsWord(IdPartOf(name)));
+  completion.partial = !page->next_page_token().empty();
+}
+
 // The argument that word number `index` after the command would be; null when the command takes no more.
 const Argument* ArgumentAt(const std::vector<Argument>& arguments, size_t index) {
   if (arguments.empty()) return nullptr;
@@ -179,6 +202,12 @@ Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl cont
   const bool takes_virtual =
       argument->kind == Argument::Kind::kActor || argument->kind == Argument::Kind::kVirtualActor;
   if (takes_virtual && virtual_actors != nullptr) CompleteVirtualActor(completion, typing.word.text, *virtual_actors);
+  if (argument->kind == Argument::Kind::kWorkflow && virtual_actors != nullptr) {
+    completion.words = Beginning(typing.word.text, WorkflowTypes(*virtual_actors));
+  }
+  if (argument->kind == Argument::Kind::kRunId && virtual_actors != nullptr) {
+    CompleteRunId(completion, given[match.words].text, typing.word.text, *virtual_actors);
+  }
   if (argument->kind == Argument::Kind::kMessage) {
     const std::string& name = given[match.words].text;
     const bool is_virtual = virtual_actors != nullptr && ActorApi::IsVirtual(name);

@@ -212,6 +212,18 @@ absl::Status DurableTopicRef::Rewind(const std::string& consumer, uint64_t next,
   return calls_->Change(&DurableTopicStub::CommitCursor, std::move(request), timeout).status();
 }
 
+absl::StatusOr<bool> DurableTopicRef::Feed(const std::string& consumer, const std::string& actor_type,
+                                           const std::string& method, absl::Duration timeout) const {
+  messaging::v1::CreateFeedRequest request;
+  request.set_topic(name_);
+  request.set_consumer(consumer);
+  request.set_actor_type(actor_type);
+  request.set_method(method);
+  const auto response = calls_->Call(&DurableTopicStub::CreateFeed, request, OwnerFailover(timeout));
+  if (!response.ok()) return response.status();
+  return response->created();
+}
+
 absl::StatusOr<bool> DurableTopicRef::DeleteConsumer(const std::string& consumer, absl::Duration timeout) const {
   messaging::v1::DeleteConsumerRequest request;
   request.set_topic(name_);

@@ -113,7 +113,11 @@ class DurableTopicRef {
 
   // Sets the cursor, also backwards. 0 means the oldest record.
   absl::Status Rewind(const std::string& consumer, uint64_t next, absl::Duration timeout = kTimeout) const;
-  // Returns false if there is no such consumer.
+  // Makes the cluster run the consumer, which sends each record to `method` of the durable actor ACTOR_TYPE:SUBJECT.
+  // Returns false if this feed exists, and ALREADY_EXISTS if the consumer has another. Needs cluster version 15.
+  absl::StatusOr<bool> Feed(const std::string& consumer, const std::string& actor_type, const std::string& method,
+                            absl::Duration timeout = kTimeout) const;
+  // Also ends the consumer's feed. Returns false if there is no such consumer.
   absl::StatusOr<bool> DeleteConsumer(const std::string& consumer, absl::Duration timeout = kTimeout) const;
 
  private:

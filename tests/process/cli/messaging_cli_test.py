@@ -133,6 +133,31 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         [topic] = self.objects("topic", "describe", "log")
         self.assertEqual((topic["messages"], topic["consumers"]), (3, []))
 
+    def test_a_feed_is_created_described_and_deleted(self):
+        feed = ("topic", "feed", "log", "sum", "--to=counter", "--method=Add")
+        self.cli(*feed, code=NO, says="log")
+        self.cli("topic", "create", "log")
+        self.cli(*feed[:-1], code=USAGE, says="needs --to=TYPE and --method=METHOD")
+        self.assertEqual(self.cli(*feed), "OK  consumer sum of topic log now feeds counter\n")
+        target = {"to": "counter", "method": "Add"}
+        self.assertEqual(self.objects(*feed), [{"topic": "log", "consumer": "sum", **target, "created": False}])
+        self.cli(*feed[:-1], "--method=Reset", code=REFUSED, says="choose another CONSUMER")
+
+        self.cli("topic", "append", "log", '{"n": 2}', '{"n": 3}', "--subject=a")
+        node.wait_until("the messages have arrived", lambda: '"5"' in self.cli("ask", "counter:a", "Get"))
+        self.assertIn("Feed\tsum calls Add of counter:SUBJECT\n", self.cli("topic", "describe", "log"))
+        [topic] = self.objects("topic", "describe", "log")
+        self.assertEqual(topic["consumers"][0]["feed"], {**target, "paused": ""})
+        self.cli("topic", "delete-consumer", "log", "sum")
+        self.assertNotIn("Feed", self.cli("topic", "describe", "log"))
+
+    def test_a_feed_to_an_unknown_type_is_paused(self):
+        self.cli("topic", "create", "log")
+        self.cli("topic", "append", "log", "{}")
+        self.cli("topic", "feed", "log", "a\x1b[2J", "--to=countr", "--method=Add", says="nearest: counter")
+        line = "Feed\ta\\x1b[2J calls Add of countr:SUBJECT; paused: "
+        node.wait_until("the feed is paused", lambda: line in self.cli("topic", "describe", "log"))
+
     def test_an_append_with_a_key_is_made_once(self):
         self.cli("topic", "create", "log")
         for _ in range(2):

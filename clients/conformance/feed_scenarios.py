@@ -23,7 +23,8 @@ class FeedTest(JobScenario):
         self.sdk.call("topic_create", topic=self.name, max_messages=10_000)
 
     def feed(self, **changes: str) -> Command:
-        return self.sdk.send("feed", **{"topic": self.name, "consumer": "c", "to": self.name, "method": "run", **changes})
+        usual = {"topic": self.name, "consumer": "c", "to": self.name, "method": "run"}
+        return self.sdk.send("feed", **usual | changes)
 
     def feeds(self) -> list[Fields]:
         return self.sdk.call("feeds", topic=self.name).list("feeds")
@@ -40,7 +41,8 @@ class FeedTest(JobScenario):
         self.append(*records[30:])
         for subject in subjects:
             self.await_status(subject, "state", {"count": len(numbers)})
-        starts = starts_of(*workers)
+        # An actor may move between the workers.
+        starts = sorted(starts_of(*workers), key=lambda event: event["at_ms"])
         for subject in subjects:
             self.assertEqual([int(event["tag"]) for event in starts if event["actor"] == self.actor(subject)],
                              list(numbers))

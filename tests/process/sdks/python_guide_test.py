@@ -37,7 +37,8 @@ with client, troupe.trace(sys.argv[1]):
     client.actor("relay", "1").ask("run", timeout=30)
 """
 
-# Appends a bad record and 60 orders of three customers, kills a process halfway, and prints what each customer's actor has handled.
+# Appends a bad record and 60 orders of three customers, kills a process halfway, and prints what each customer's actor
+# has handled.
 ORDERS = """
 import json, os, signal, time, troupe
 

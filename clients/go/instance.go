@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/jsonvalue"
 )
 
 const maxResultBytes = 3 << 19
@@ -170,6 +171,10 @@ func (i *typedInstance[S]) stateAfter(turn *Turn[S]) (*S, string, error) {
 	}
 	if err != nil || text == i.encoded {
 		return nil, text, err
+	}
+	if jsonvalue.IsPrechecked(turn.State) {
+		turn.result.StateJson = text
+		return turn.State, text, nil
 	}
 	// Once committed, a state that cannot be decoded would suspend the actor.
 	state, err := decodeState[S](text)

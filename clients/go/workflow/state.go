@@ -47,6 +47,9 @@ const (
 )
 
 type state struct {
+	// Every value passes checkStorable on its way in.
+	jsonvalue.Prechecked
+
 	Format     int             `json:"workflow"`
 	Phase      Phase           `json:"status"`
 	Input      json.RawMessage `json:"input,omitempty"`

@@ -26,8 +26,23 @@ func Encode(name string, value any) (string, error) {
 	return Marshal(value)
 }
 
+// Prechecked marks a state of the SDK's own that embeds it. Its parts were checked as they arrived, so it is known to read
+// back as it is. Checking a workflow's whole log again in each turn would take most of the turn's time.
+type Prechecked struct{}
+
+func (Prechecked) markPrechecked() {}
+
+// IsPrechecked reports whether a state embeds Prechecked.
+func IsPrechecked(state any) bool {
+	_, marked := state.(interface{ markPrechecked() })
+	return marked
+}
+
 // EncodeState accepts the encoded parts, such as a json.RawMessage, that the stored text has already.
 func EncodeState(state any, stored string) (string, error) {
+	if IsPrechecked(state) {
+		return Marshal(state)
+	}
 	if flaw := (valueCheck{isState: true, stored: stored}).value(reflect.ValueOf(state), maxStateDepth); flaw != nil {
 		return "", errors.New(flaw.describe("state"))
 	}

@@ -29,13 +29,14 @@ orders=../examples/orders/python
 # From here on, only the installed package is on the path.
 for test in tests/*_test.py; do SLOW_SCENARIOS=1 "$bin/python" "$test"; done
 cp conformance_driver.py "$orders"/*.py ../examples/jobs/jobs.py "$out"
-awk '/^```$/ && block ~ /def test_/ { printf "%s", block } { block = block $0 "\n" } /^```/ { block = "" }' README.md \
-  >"$out/guide_test.py"
+# Each test of the README gets a file, because they all name their worker `worker`.
+awk -v out="$out" '/^```$/ && block ~ /def test_/ { printf "%s", block >(out "/guide_" ++count "_test.py") }
+  { block = block $0 "\n" } /^```/ { block = "" }' README.md
 selection=''
 [[ -n ${TROUPE_NODE:-} ]] || { selection='not node'; echo 'TROUPE_NODE is not set, so no test runs on a node'; }
 # A program that has imported the package must be able to start pytest without a warning from the plugin.
 (cd "$out" && "$bin/python" -c 'import sys, troupe, pytest; sys.exit(pytest.main())' --quiet -p no:cacheprovider \
-  -W error::pytest.PytestAssertRewriteWarning -k "$selection" orders_test.py guide_test.py)
+  -W error::pytest.PytestAssertRewriteWarning -k "$selection" orders_test.py guide_*_test.py)
 awk '/^```python$/ { inside = 1; next } inside && /^```$/ { exit } inside' README.md >"$out/example.py"
 launcher() {
   printf '#!/usr/bin/env bash\nexec %s"$@"\n' "$(printf '%q ' "$bin/python" "${@:2}")" >"$out/$1"

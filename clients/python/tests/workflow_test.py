@@ -420,8 +420,8 @@ class LimitTest(WorkflowCase):
             self.assert_fails(run.result, Code.OUT_OF_RANGE, pattern)
         self.assertEqual(self.notes, ["compensated"] * 3)
 
-    def test_many_long_errors_do_not_overfill_the_state(self) -> None:
-        async def function(flow: Flow) -> int:
+    def test_a_full_state_still_takes_errors_small_results_and_an_awaited_signal(self) -> None:
+        async def function(flow: Flow) -> list[Any]:
             await flow.call("s.text", 780_000)
             failed = 0
             for handle in [flow.call("s.refuse", "x" * 1000) for _ in range(150)]:
@@ -429,9 +429,12 @@ class LimitTest(WorkflowCase):
                     await handle
                 except troupe.NotFoundError:
                     failed += 1
-            return failed
+            return [failed, await flow.call("s.note", await flow.signal("awaited"))]
 
-        self.assertEqual(self.start(function).result(), 150)
+        run = self.start(function)
+        run.signal("other", 1)
+        run.signal("awaited", "small")
+        self.assertEqual((run.result(), len(self.kit.dead_letters("w:1"))), ([150, "small"], 1))
 
     def test_an_overlong_input_result_or_signal_is_refused(self) -> None:
         async def function(flow: Flow, input: str) -> str:

@@ -90,7 +90,7 @@ class Steps:
         self._type.methods[name] = Method(
             False, takes_argument, needs_argument, is_async, False, argument.decode_message
         )
-        self._type.declaration.methods.add(name=name)
+        self._type.declaration.methods.add(name=name, internal=True)
         setattr(self._handlers, name, step._handler())
         return step
 

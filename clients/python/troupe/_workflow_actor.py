@@ -38,6 +38,8 @@ _MAX_TURN_BYTES = 512 << 10
 # What a request takes besides its argument, at most: the target, the two methods and the context.
 _REQUEST_OVERHEAD = 640
 _MAX_ID_BYTES = 256
+# A full state still takes a result or an awaited signal of this size, so that its run can compensate and finish.
+_SMALL_VALUE_BYTES = 128
 _SHORT_ERROR_CHARACTERS = 60
 _UNLIMITED_ATTEMPTS = 2**32 - 1
 # As a time at which to wake: as soon as possible.
@@ -114,15 +116,16 @@ class Workflow:
             _remind(ctx, "expire", run.now_ms + self._keep_ms)
         what = f'the signal "{name:.130}"'
         try:
-            state["signals"].append({"name": name, "value": to_stored(signal.get("value"), what)})
+            value = to_stored(signal.get("value"), what)
         except BadValueError as error:
             raise DoNotRetryError(str(error), code=error.code) from None
-        if problem := _overflow(state, what):
+        state["signals"].append({"name": name, "value": value})
+        wait = next((each for each in unfinished(state) if each["kind"] == "signal" and each["name"] == name), None)
+        if not (wait and size_of(value) <= _SMALL_VALUE_BYTES) and (problem := _overflow(state, what)):
             raise DoNotRetryError(problem, code=Code.OUT_OF_RANGE)
+        if wait:
+            deliver_signal(state, wait, run.now_ms)
         if state["status"] == "running":
-            for entry in unfinished(state):
-                if entry["kind"] == "signal":
-                    deliver_signal(state, entry, run.now_ms)
             self._advance(run)
 
     async def cancel(self, ctx: Context[RunState]) -> None:
@@ -149,8 +152,7 @@ class Workflow:
         else:
             try:
                 entry["result"] = to_stored(outcome.get("reply"), what)
-                # A step that returns nothing always fits, so that a full state does not fail a compensation.
-                problem = "" if entry["result"] is None else _overflow(state, what)
+                problem = "" if size_of(entry["result"]) <= _SMALL_VALUE_BYTES else _overflow(state, what)
             except BadValueError as error:
                 problem = str(error)
             if problem:

@@ -20,7 +20,7 @@ class EtcdComparison {
   // `etcd` is the path of the server, or empty.
   EtcdComparison(const BenchRun& run, std::string etcd) : run_(run), etcd_(std::move(etcd)) {}
 
-  // Starts and fills the clusters, unless it has done so. All workloads but Resume and Memory need that.
+  // Starts and fills the clusters, unless it has done so. All workloads but Resume, Memory and Auth need that.
   absl::Status Prepare() {
     if (!stores_.empty()) return absl::OkStatus();
     if (absl::Status started = Start(); !started.ok()) return started;
@@ -95,6 +95,24 @@ class EtcdComparison {
     });
   }
 
+  // Compares two clusters of Troupe, of which one requires a login.
+  absl::Status Auth() {
+    absl::Status status = Add(StartTroupeAsEtcd(run_, "open"));
+    if (status.ok()) status = Add(StartTroupeAsEtcd(run_, "login", /*flags=*/{}, /*with_login=*/true));
+    if (!status.ok()) return status;
+    status = UseInTurns(run_, stores_, 1, [&](ComparedStore& store, size_t) { return store.Fill(Scaled(kPlainKeys)); });
+    const std::pair<std::string, CallKind> workloads[] = {{"auth_get", CallKind::kGet},
+                                                          {"auth_range", CallKind::kListOfKeys},
+                                                          {"auth_put", CallKind::kSet},
+                                                          {"auth_update", CallKind::kSwapOrGet}};
+    for (const auto& [workload, kind] : workloads) {
+      if (!status.ok()) break;
+      run_.results.Compare(workload + ".login.ratio", workload + ".login.per_s", workload + ".open.per_s");
+      status = MeasureCalls(workload, kind);
+    }
+    return status;
+  }
+
  private:
   static constexpr int kCallers = 64;
   static constexpr BenchKeys kSkippedKeys = {BigKey, 0, 30'000, 500};
@@ -161,6 +179,7 @@ absl::Status MeasureEtcdParts(const BenchRun& run) {
   };
   const auto resume = [&](const BenchRun& own) { return EtcdComparison(own, etcd).Resume(); };
   const auto memory = [&](const BenchRun& own) { return EtcdComparison(own, etcd).Memory(); };
+  const auto auth = [](const BenchRun& own) { return EtcdComparison(own, /*etcd=*/"").Auth(); };
   // Reads come first, while both stores have the same data.
   return run.MeasureParts("etcd", {{"get", part(&EtcdComparison::Get)},
                                    {"range", part(&EtcdComparison::Range)},
@@ -169,7 +188,8 @@ absl::Status MeasureEtcdParts(const BenchRun& run) {
                                    {"update", part(&EtcdComparison::Update)},
                                    {"watch", part(&EtcdComparison::Watch)},
                                    {"resume", resume},
-                                   {"memory", memory}});
+                                   {"memory", memory},
+                                   {"auth", auth}});
 }
 
 }  // namespace

@@ -1,3 +1,4 @@
+#include <google/protobuf/text_format.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -64,6 +65,33 @@ class EtcdApiStore : public ComparedStore {
     return status;
   }
 
+  // Enables authentication. All later calls are those of a user whose role has one range, which covers their keys.
+  absl::Status RequireLogin() {
+    etcdserverpb::Auth::Stub auth(ChannelFactory({}).Connect(endpoint(leader_)));
+    absl::Status status;
+    const auto call = [&]<typename Request, typename Response>(grpc::Status (etcdserverpb::Auth::Stub::*method)(
+                                                                   grpc::ClientContext*, const Request&, Response*),
+                                                               const std::string& text) {
+      Request request;
+      Response response;
+      grpc::ClientContext context;
+      context.set_deadline(absl::ToChronoTime(absl::Now() + absl::Seconds(30)));
+      if (!google::protobuf::TextFormat::ParseFromString(text, &request)) status.Update(absl::InternalError(text));
+      if (status.ok()) status = ToAbsl((auth.*method)(&context, request, &response));
+      return response;
+    };
+    using Stub = etcdserverpb::Auth::Stub;
+    call(&Stub::UserAdd, "name: 'root' password: 'root'");
+    call(&Stub::UserGrantRole, "user: 'root' role: 'root'");
+    call(&Stub::RoleAdd, "name: 'bench'");
+    call(&Stub::RoleGrantPermission, "name: 'bench' perm { permType: READWRITE key: '!' range_end: '~' }");
+    call(&Stub::UserAdd, "name: 'bench' password: 'bench'");
+    call(&Stub::UserGrantRole, "user: 'bench' role: 'bench'");
+    call(&Stub::AuthEnable, "");
+    token_ = call(&Stub::Authenticate, "name: 'bench' password: 'bench'").token();
+    return status;
+  }
+
   absl::Status Fill(const BenchKeys& keys) override {
     const auto puts = static_cast<int>(std::min(kPutsPerTxn, keys.PerFillRequest()));
     uint64_t next = keys.begin;
@@ -74,7 +102,7 @@ class EtcdApiStore : public ComparedStore {
         put.set_key(keys.key_of(next++));
         *put.mutable_value() = DrawValue(caller_.random, keys.value_bytes);
       }
-      return stubs_[leader_]->AsyncTxn(call.context, txn, call.queue);
+      return stubs_[leader_]->AsyncTxn(WithToken(call.context), txn, call.queue);
     };
     auto wants_more = [&](SteadyTime) { return next < keys.end; };
     const LoadResult result = ClosedLoop(kCallersOfFill, wants_more, stop_).Run(begin);
@@ -109,11 +137,16 @@ class EtcdApiStore : public ComparedStore {
 
   etcdserverpb::KV::Stub& Stub(Caller& caller) { return *stubs_[caller.next++ % stubs_.size()]; }
 
+  grpc::ClientContext* WithToken(grpc::ClientContext* context) const {
+    if (!token_.empty()) context->AddMetadata("token", token_);
+    return context;
+  }
+
   LoadResult Get(int callers, const DrawKey& draw, const ClosedLoop::WantsMore& wants_more) {
     etcdserverpb::RangeRequest get;
     auto begin = [&](NextCall call) {
       get.set_key(draw(caller_.random));
-      return Stub(caller_).AsyncRange(call.context, get, call.queue);
+      return Stub(caller_).AsyncRange(WithToken(call.context), get, call.queue);
     };
     return ClosedLoop(callers, wants_more, stop_).Run(begin);
   }
@@ -124,7 +157,7 @@ class EtcdApiStore : public ComparedStore {
     auto begin = [&](NextCall call) {
       put.set_key(draw(caller.random));
       *put.mutable_value() = DrawValue(caller.random, value_bytes);
-      return Stub(caller).AsyncPut(call.context, put, call.queue);
+      return Stub(caller).AsyncPut(WithToken(call.context), put, call.queue);
     };
     return ClosedLoop(callers, wants_more, stop_).Run(begin);
   }
@@ -148,7 +181,7 @@ class EtcdApiStore : public ComparedStore {
     auto begin = [&](NextCall call) {
       list.set_key(DrawListPrefix(keys, caller_.random));
       list.set_range_end(EtcdRangeEnd(list.key()));
-      return Stub(caller_).AsyncRange(call.context, list, call.queue);
+      return Stub(caller_).AsyncRange(WithToken(call.context), list, call.queue);
     };
     auto check = [](size_t, const etcdserverpb::RangeResponse& page) { return CheckListed(page.kvs().size()); };
     return ClosedLoop(callers, wants_more, stop_).Run(begin, check);
@@ -162,7 +195,7 @@ class EtcdApiStore : public ComparedStore {
     list.set_limit(kKeysPerPage);
     auto left = static_cast<int64_t>(keys.end - keys.begin);
     bool more = true;
-    auto begin = [&](NextCall call) { return Stub(caller_).AsyncRange(call.context, list, call.queue); };
+    auto begin = [&](NextCall call) { return Stub(caller_).AsyncRange(WithToken(call.context), list, call.queue); };
     auto check = [&](size_t, const etcdserverpb::RangeResponse& page) {
       if (page.count() != left || page.kvs_size() != std::min(left, list.limit())) {
         return absl::DataLossError(
@@ -196,7 +229,7 @@ class EtcdApiStore : public ComparedStore {
         *put.mutable_value() = DrawValue(caller_.random);
         if (kind == CallKind::kSwapOrGet) txn.add_failure()->mutable_request_range()->set_key(each.key);
       }
-      return Stub(caller_).AsyncTxn(call.context, txn, call.queue);
+      return Stub(caller_).AsyncTxn(WithToken(call.context), txn, call.queue);
     };
     auto check = [&](size_t caller, const etcdserverpb::TxnResponse& response) {
       for (SwappedKey& each : drawn[caller]) each.version = response.header().revision();
@@ -217,8 +250,9 @@ class EtcdApiStore : public ComparedStore {
       read.set_key("health");
       etcdserverpb::RangeResponse ignored;
       etcdserverpb::StatusResponse response;
-      grpc::Status status = etcdserverpb::KV::Stub(channel).Range(&read_context, read, &ignored);
-      if (status.ok()) status = etcdserverpb::Maintenance::Stub(channel).Status(&status_context, {}, &response);
+      grpc::Status status = etcdserverpb::KV::Stub(channel).Range(WithToken(&read_context), read, &ignored);
+      if (status.ok())
+        status = etcdserverpb::Maintenance::Stub(channel).Status(WithToken(&status_context), {}, &response);
       if (!status.ok()) return ToAbsl(status);
       if (response.leader() != response.header().member_id()) continue;
       leader_ = member;
@@ -229,6 +263,7 @@ class EtcdApiStore : public ComparedStore {
 
   const std::atomic<bool>& stop_;
   size_t leader_ = 0;
+  std::string token_;
   std::vector<std::unique_ptr<etcdserverpb::KV::Stub>> stubs_;
   Caller caller_{Random(1)}, second_caller_{Random(2)};
 };
@@ -289,11 +324,12 @@ class TroupeAsEtcd final : public EtcdApiStore {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<ComparedStore>> StartTroupeAsEtcd(const BenchRun& run, const std::string& name,
-                                                                 std::vector<std::string> flags) {
+                                                                 std::vector<std::string> flags, bool with_login) {
   flags.emplace_back("--etcd-listen=127.0.0.1:0");
   auto store = std::make_unique<TroupeAsEtcd>(run, ClusterSetup{.name_prefix = name, .flags = std::move(flags)});
   if (absl::Status started = store->nodes().AddNodes(ComparedStore::kNodes); !started.ok()) return started;
   if (absl::Status healthy = store->AwaitHealth(); !healthy.ok()) return healthy;
+  if (absl::Status login = with_login ? store->RequireLogin() : absl::OkStatus(); !login.ok()) return login;
   return store;
 }
 

@@ -20,6 +20,7 @@ class EtcdSmokeTest(unittest.TestCase):
         _, *results = map(json.loads, output.splitlines())
         values = {result["name"]: result["value"] for result in results}
         rates = [f"{workload}.troupe.per_s" for workload in ("put", "update", "get", "range", "watch")]
+        rates += ["auth_get.login.per_s", "auth_update.login.per_s"]
         resumed = ["resume_1.troupe.cpu_ms", "resume_300.troupe.cpu_ms"]
         for name in [*rates, *resumed, "list_2000.troupe.ms", "memory.troupe.rss_mib", "memory.budget.rss_mib"]:
             self.assertGreater(values["etcd." + name], 0, name)

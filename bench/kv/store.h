@@ -66,9 +66,11 @@ absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::strin
 absl::StatusOr<std::unique_ptr<ComparedStore>> StartEtcd(const std::string& program, const std::string& path_prefix,
                                                          const std::atomic<bool>& stop);
 
-// Starts three nodes with these flags, which get the same calls as etcd at their etcd endpoint.
+// Starts three nodes with these flags, which get the same calls as etcd at their etcd endpoint. `with_login`
+// enables authentication, which Connect does not support.
 absl::StatusOr<std::unique_ptr<ComparedStore>> StartTroupeAsEtcd(const BenchRun& run, const std::string& name,
-                                                                 std::vector<std::string> flags = {});
+                                                                 std::vector<std::string> flags = {},
+                                                                 bool with_login = false);
 
 }  // namespace troupe
 

@@ -32,6 +32,10 @@ absl::Status SetJsonPayload(actor::v1::Call& call, std::string method, std::stri
   return absl::OkStatus();
 }
 
+std::string JsonStringOf(const std::string& text) {
+  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
 std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out) {
   const std::string start =
       absl::StrCat(R"({"context":)", JsonOrNull(context_json), timed_out ? R"(,"timed_out":true)" : "");

@@ -16,6 +16,9 @@ inline absl::Status CheckJsonPayload(const actor::v1::Call& call) { return Check
 // Checks only the method's name. Empty JSON means no payload.
 absl::Status SetJsonPayload(actor::v1::Call& call, std::string method, std::string json);
 
+// The text as a JSON string.
+std::string JsonStringOf(const std::string& text);
+
 // The argument for the reply method of a worker's request, as host.proto describes it. The context and the reply must
 // be valid JSON. They are copied as they are, so their numbers keep all digits.
 std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out);

@@ -20,7 +20,7 @@ namespace troupe::durable {
 namespace {
 
 constexpr Duration kDeadLettersFullPause = absl::Seconds(30);
-// A turn that sends to an unknown type is given up after ten minutes.
+// A turn that sends to an unknown type is given up after ten minutes, unless its retry policy lasts longer.
 constexpr Duration kStallPause = absl::Seconds(1);
 constexpr uint32_t kMaxStalls = 600;
 // The pause after a delayed ask grows to about a minute, which lets its target catch up.
@@ -356,14 +356,22 @@ void Inbox::WaitForRateLimit(const absl::Status& reason, const pb::TurnResult& t
   status.set_retry_ms(now.After(pause));
 }
 
-void Inbox::OnStalled(const absl::Status& error, const ActorTime& now) {
+void Inbox::OnStalled(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now) {
   pb::ActorQueue& status = queue_.mutable_status();
   status.clear_starts();
   status.set_stalls(status.stalls() + 1);
   status.set_blocked(status.stalls() >= kStallsOfBlockedInbox);
   const bool for_load = ErrorOfCall(error).reason() == CallError::MAILBOX_FULL;
   if (for_load) status.set_stalls(std::min(status.stalls(), kStallsOfBlockedInbox));
-  status.stalls() >= kMaxStalls ? GiveUp(error, now) : Pause(error, kStallPause, now);
+  if (status.stalls() < kMaxStalls) return Pause(error, kStallPause, now);
+  // From here on, the stalls count as attempts. A workflow's policy has no end, so its run waits for a missing worker.
+  if (status.failing_since_ms() == 0) {
+    status.set_failing_since_ms(now.wall_ms - absl::ToInt64Milliseconds(kMaxStalls * kStallPause));
+  }
+  const std::optional<Duration> pause = NextRetryPause(RetryPolicyFromProto(turn.retry()), status.stalls(),
+                                                       absl::Milliseconds(now.wall_ms - status.failing_since_ms()),
+                                                       JitterSource(record_.name(), status.stalls()));
+  pause.has_value() ? Pause(error, *pause, now) : GiveUp(error, now);
 }
 
 void Inbox::OnPostponed() {

@@ -88,7 +88,7 @@ class Inbox {
   void OnFailed(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now);
   // Load has delayed an ask of the running turn. If that fails with a transient error, it does not count as an attempt.
   void OnAskDelayed() { ask_delayed_ = !empty(); }
-  void OnStalled(const absl::Status& error, const ActorTime& now);
+  void OnStalled(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now);
   // Its turn was discarded for lack of disk space, which counts as no attempt.
   void OnPostponed();
   // No turn ran, or none whose result is known. Repeating either of these writes nothing, unless a turn may have run.

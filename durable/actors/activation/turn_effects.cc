@@ -78,7 +78,7 @@ bool TurnEffects::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const Act
   }
   record_.commits().AddTrace(TraceContextOf(inbox_.queue().front().call()));
   if (const absl::Status space = outbox_.CheckSpace(); !space.ok() && Sends(turn, /*queued=*/true)) {
-    inbox_.OnStalled(space, now);
+    inbox_.OnStalled(space, turn, now);
     return false;
   }
   if (const absl::Status allowed = CheckReminders(record_, inbox_, turn, /*for_client=*/false); !allowed.ok()) {
@@ -89,7 +89,7 @@ bool TurnEffects::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const Act
   if (!result.ok()) {
     // The nodes of a type that the turn sends to may not have started yet.
     const bool stalled = ErrorOfCall(result.status()).reason() == CallError::UNKNOWN_ACTOR;
-    stalled ? inbox_.OnStalled(result.status(), now) : inbox_.OnFailed(result.status(), turn, now);
+    stalled ? inbox_.OnStalled(result.status(), turn, now) : inbox_.OnFailed(result.status(), turn, now);
     return true;
   }
   inbox_.OnHandled(result, now);

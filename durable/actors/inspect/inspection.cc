@@ -9,6 +9,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_reader.h"
+#include "durable/actors/json_messages.h"
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
@@ -91,7 +92,9 @@ actor::v1::DeadLetterInfo DescribeDeadLetter(const std::string& name, const pb::
   payload.set_type(call.message());
   payload.set_size_bytes(static_cast<uint32_t>(call.protobuf().size() + call.json().size()));
   payload.set_protobuf(call.protobuf());
-  payload.set_json(call.json());
+  // Clients parse this field, so a feed's data that is not JSON is shown as a string.
+  const bool is_text = TypeOfActor(letter.sender()) == kFeedActorType && !CheckJsonPayload(call).ok();
+  payload.set_json(is_text ? JsonStringOf(call.json()) : call.json());
   return info;
 }
 

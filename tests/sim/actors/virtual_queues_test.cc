@@ -213,6 +213,16 @@ TEST_F(QueueTest, AMessageWaitsTenMinutesForTheTypeThatItsTurnSendsTo) {
   EXPECT_EQ(Head("probe:a").dead_letters(), 1U);
 }
 
+TEST_F(QueueTest, AMessageWaitsForAnUnknownTypeAsLongAsItsRetryPolicyAllows) {
+  world_.options.retry.max_duration = Minutes(15);
+  RestartAll();
+  Tell(ActCall("probe:a", SendOf("nobody:b", "b")));
+  cluster_.RunFor(Minutes(14));
+  EXPECT_EQ(Head("probe:a").inbox().size(), 1U);
+  cluster_.RunFor(Minutes(2));
+  EXPECT_EQ(Head("probe:a").dead_letters(), 1U);
+}
+
 TEST_F(QueueTest, APauseHoldsDeliveriesButNoCalls) {
   ASSERT_TRUE(Gate(OwnerCall::PAUSE, "probe:b").ok());
   Act("probe:a", SendOf("probe:b", "sent"));

@@ -104,6 +104,10 @@ TEST_F(FeedTest, DataThatIsNotJsonBecomesADeadLetterWithoutATurn) {
   EXPECT_EQ(letters[0].error(), "the data of message 2 in the topic t is not JSON");
   EXPECT_EQ(letters[0].call().json(), "{not json");
   EXPECT_EQ(letters[1].call().protobuf(), "\xff");
+  actor::v1::GetActorStatusRequest status;
+  status.set_actor("sink:a");
+  EXPECT_EQ(Inspect(&ActorInspector::GetActorStatus, status).value().dead_letters(0).message().json(),
+            R"("{not json")");
 }
 
 TEST_F(FeedTest, TheLargestMessagesAreDelivered) {

@@ -2,6 +2,7 @@
 //
 //	driver descriptors <FILE                                  compares a FileDescriptorProto with etcd's
 //	driver random -etcd=ADDRESS -seed=N -steps=N ADDRESS...   sends random requests to etcd and the nodes, and compares
+//	driver auth -etcd=ADDRESS -seed=N -steps=N ADDRESS        the same with random users and roles, and one node
 //	driver scripted -etcd=ADDRESS ADDRESS...                  the same with large requests, limits and expiry
 //	driver history -seed=N -output=FILE ADDRESS...            records a history for tests/porcupine until stdin ends
 //
@@ -34,7 +35,7 @@ func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(c
 
 func main() {
 	log.SetFlags(0)
-	const usage = "usage: driver descriptors|random|scripted|history [FLAG...] [ADDRESS...]"
+	const usage = "usage: driver descriptors|random|auth|scripted|history [FLAG...] [ADDRESS...]"
 	etcd := flag.String("etcd", "", "the address of the etcd to compare with")
 	seed := flag.Uint64("seed", 1, "fixes the requests")
 	steps := flag.Int("steps", 1000, "the number of random requests")
@@ -48,6 +49,8 @@ func main() {
 		compareDescriptors(os.Stdin)
 	case "random":
 		compareRandom(connectPair(*etcd, flag.Args()), *seed, *steps)
+	case "auth":
+		compareAuth(connectPair(*etcd, flag.Args()), *seed, *steps)
 	case "scripted":
 		compareScripted(connectPair(*etcd, flag.Args()))
 	case "history":

@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protopath"
@@ -30,11 +31,19 @@ type response interface {
 	GetHeader() *pb.ResponseHeader
 }
 
+// The zero value is anonymous.
+type caller struct {
+	name                   string
+	kind                   string // precedes its outcomes in the counts
+	etcdToken, troupeToken string
+}
+
 // Sends each request to etcd and to one of Troupe's nodes, and compares the outcomes.
 type pair struct {
 	etcd                *grpc.ClientConn
 	nodes               []*grpc.ClientConn
 	requests            int
+	caller              string         // of the last request
 	revision, compacted int64          // etcd's
 	outcomes            map[string]int // counts what has been compared
 	ambiguous           map[int64]bool // the watched revisions that change a key twice
@@ -58,11 +67,14 @@ func (p *pair) nextNode() *grpc.ClientConn {
 	return p.nodes[p.requests%len(p.nodes)]
 }
 
-func (p *pair) call(request proto.Message) {
-	want, wantErr := send(p.etcd, request)
-	got, gotErr := send(p.nextNode(), request)
-	name := request.ProtoReflect().Descriptor().Name()
-	p.outcomes[fmt.Sprint(name, " ", status.Code(wantErr), " ", status.Convert(wantErr).Message())]++
+func (p *pair) call(request proto.Message) { p.callAs(caller{}, request) }
+
+// Returns the responses of etcd and of the node, and etcd's error.
+func (p *pair) callAs(from caller, request proto.Message) (response, response, error) {
+	want, wantErr := send(p.etcd, from.etcdToken, request)
+	got, gotErr := send(p.nextNode(), from.troupeToken, request)
+	p.caller = from.name
+	p.outcomes[from.kind+describeOutcome(request, want, wantErr)]++
 	if wantErr != nil || gotErr != nil {
 		if fmt.Sprint(wantErr) != fmt.Sprint(gotErr) {
 			p.mismatch(request, fmt.Sprint(wantErr), fmt.Sprint(gotErr))
@@ -76,11 +88,19 @@ func (p *pair) call(request proto.Message) {
 	if compaction, ok := request.(*pb.CompactionRequest); ok && wantErr == nil {
 		p.compacted = compaction.Revision
 	}
+	return want, got, wantErr
+}
+
+func describeOutcome(request proto.Message, reply response, err error) string {
+	name := request.ProtoReflect().Descriptor().Name()
+	if watch, ok := reply.(*pb.WatchResponse); ok && watch.GetCanceled() {
+		return fmt.Sprint(name, " refused: ", watch.CancelReason)
+	}
+	return fmt.Sprint(name, " ", status.Code(err), " ", status.Convert(err).Message())
 }
 
 func (p *pair) compare(request, want, got proto.Message) {
-	normalize(want)
-	normalize(got)
+	want, got = normalized(want), normalized(got)
 	if !proto.Equal(want, got) {
 		p.mismatch(request, fmt.Sprint(want), fmt.Sprint(got))
 	}
@@ -93,8 +113,8 @@ func (p *pair) mismatch(request proto.Message, want, got string) {
 		same++
 	}
 	from := max(0, same-200)
-	log.Printf("mismatch in request %d, at revision %d, compacted to %d: %T %.2000v\n  etcd:   %.500s\n  troupe: %.500s",
-		p.requests, p.revision, p.compacted, request, request, want[from:], got[from:])
+	log.Printf("mismatch in request %d of user %q, at revision %d, compacted to %d: %T %.2000v\n  etcd:   %.500s\n  troupe: %.500s",
+		p.requests, p.caller, p.revision, p.compacted, request, request, want[from:], got[from:])
 	if p.mismatches++; p.mismatches == maxMismatches {
 		log.Fatal("too many mismatches")
 	}
@@ -131,7 +151,9 @@ func dropLeasesOfKeysOnly(request, reply proto.Message) {
 }
 
 // Removes what may differ between two etcd clusters too, and shortens large values.
-func normalize(message proto.Message) {
+func normalized(message proto.Message) proto.Message {
+	message = proto.Clone(message)
+	dropAuthDetails(message)
 	check(protorange.Range(message.ProtoReflect(), func(path protopath.Values) error {
 		part, ok := path.Index(-1).Value.Interface().(protoreflect.Message)
 		if !ok {
@@ -154,11 +176,15 @@ func normalize(message proto.Message) {
 		}
 		return nil
 	}))
+	return message
 }
 
-func send(server *grpc.ClientConn, request proto.Message) (response, error) {
+func send(server *grpc.ClientConn, token string, request proto.Message) (response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), deadline)
 	defer cancel()
+	if token != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, "token", token)
+	}
 	kv, leases := pb.NewKVClient(server), pb.NewLeaseClient(server)
 	switch r := request.(type) {
 	case *pb.RangeRequest:
@@ -181,13 +207,24 @@ func send(server *grpc.ClientConn, request proto.Message) (response, error) {
 		return leases.LeaseLeases(ctx, r)
 	case *pb.LeaseKeepAliveRequest:
 		stream := must(leases.LeaseKeepAlive(ctx))
-		check(stream.Send(r))
+		checkSent(stream.Send(r))
 		check(stream.CloseSend())
 		renewed, err := stream.Recv()
 		if _, end := stream.Recv(); err == nil && end != io.EOF {
 			err = fmt.Errorf("the half-closed stream did not end: %v", end)
 		}
 		return renewed, err
+	case *pb.WatchCreateRequest:
+		stream := must(pb.NewWatchClient(server).Watch(ctx))
+		checkSent(stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}}))
+		return stream.Recv()
 	}
-	panic(request)
+	return sendToAuth(ctx, server, request)
+}
+
+// io.EOF means that the server has ended the stream. Recv then returns its status.
+func checkSent(err error) {
+	if err != io.EOF {
+		check(err)
+	}
 }

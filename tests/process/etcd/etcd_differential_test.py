@@ -4,6 +4,18 @@ Repeat the random requests with --test_arg=--seed=N.
 
 It ignores IDs and terms in headers, the order of leases and their keys, and how revisions are grouped into watch
 responses. It also ignores the leases that etcd 3.7 leaves out with `keys_only`.
+
+With authentication it uses one node, since a change takes up to 5 s to reach the others. It avoids or ignores these
+intended differences:
+
+- The headers of Auth's responses, `authRevision` and the values of tokens.
+- LeaseLeases needs the role `root` in Troupe.
+- An empty password never logs in.
+- A name has at most 64 printable characters, and `admin` is taken.
+- etcd may store a duplicate if a role has two permissions with the same key. Troupe replaces by `key` and `range_end`,
+  and sorts by them.
+- A token stays valid across AuthDisable and AuthEnable, as long as the password does.
+- A stream ends when its user loses a range.
 """
 
 import argparse
@@ -19,11 +31,34 @@ ARGUMENTS = argparse.ArgumentParser(allow_abbrev=False)
 ARGUMENTS.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
 ARGUMENTS.add_argument("--steps", type=int, default=20_000)
 
+DENIED = "PermissionDenied etcdserver: permission denied"
+ANONYMOUS = "InvalidArgument etcdserver: user name is empty"
+# A limited user may make these requests for some keys, leases or names.
+BY_PERMISSION = ["Range", "Put", "DeleteRange", "Txn", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive",
+                 "AuthUserGet", "AuthRoleGet"]
+ONLY_FOR_ROOTS = ["Compaction", "AuthEnable", "AuthDisable", "AuthUserAdd", "AuthUserList", "AuthUserDelete",
+                  "AuthUserChangePassword", "AuthUserGrantRole", "AuthUserRevokeRole", "AuthRoleAdd", "AuthRoleList",
+                  "AuthRoleDelete", "AuthRoleGrantPermission", "AuthRoleRevokePermission"]
+AUTH_OUTCOMES = [
+    *(f"limited: {name}Request OK" for name in [*BY_PERMISSION, "WatchCreate", "LeaseGrant", "AuthStatus"]),
+    *(f"limited: {name}Request {DENIED}" for name in BY_PERMISSION + ONLY_FOR_ROOTS),
+    *(f"root: {name}Request OK" for name in BY_PERMISSION + ONLY_FOR_ROOTS),
+    *(f"anonymous: {name}Request {ANONYMOUS}" for name in [*BY_PERMISSION, "LeaseGrant"]),
+    "limited: WatchCreateRequest refused: rpc error: code = PermissionDenied",
+    "limited: PutRequest Unauthenticated etcdserver: invalid auth token",
+    "anonymous: AuthenticateRequest OK",
+    "limited: AuthenticateRequest InvalidArgument etcdserver: authentication failed",
+    "disabled: PutRequest OK",
+    "disabled: AuthEnableRequest OK",
+    "disabled: AuthEnableRequest FailedPrecondition etcdserver: root user does not exist",
+    "disabled: AuthEnableRequest FailedPrecondition etcdserver: root user does not have root role",
+]
+
 
 class DifferentialTest(ProgramsTest):
-    def compare(self, *arguments):
+    def compare(self, *arguments, nodes=None):
         """Returns the driver's counts of what it has compared."""
-        command = [tool("driver"), *arguments, "-etcd=" + self.start_etcd(), *self.start_troupe()]
+        command = [tool("driver"), *arguments, "-etcd=" + self.start_etcd(), *(nodes or self.start_troupe())]
         done = subprocess.run(command, stderr=subprocess.PIPE, text=True, errors="backslashreplace")
         self.assertEqual(done.returncode, 0, f"{arguments}\n{done.stderr}")
         print(done.stderr, end="")
@@ -45,6 +80,12 @@ class DifferentialTest(ProgramsTest):
         for outcome in ("TxnRequest OK", "CompactionRequest OK", "duplicate key", "Watch compacted", "Watch events"):
             self.assertIn(outcome, counts)
 
+    def test_random_users_roles_and_requests(self):
+        options = ARGUMENTS.parse_args()
+        single = self.start_node(etcd_api.LISTEN, "--shards=1")
+        counts = self.compare("auth", f"-seed={options.seed}", f"-steps={options.steps}", nodes=[single.etcd_address])
+        self.assertEqual([outcome for outcome in AUTH_OUTCOMES if outcome not in counts], [], options)
+
     def test_limits_expiry_and_large_ranges(self):
         self.compare("scripted")
 
@@ -55,6 +96,13 @@ class DifferentialTest(ProgramsTest):
                              "put", "a/", address)
         self.assertIn("mismatch in request",
                       self.run_program(tool("driver"), "random", "-steps=200", "-etcd", *servers, code=1))
+
+    def test_a_planted_role_is_caught(self):
+        servers = [self.start_etcd(), self.start_etcd()]
+        self.run_program(tool("etcdctl"), "--endpoints=" + servers[1], "--dial-timeout=30s", "--command-timeout=30s",
+                         "role", "add", "planted")
+        self.assertRegex(self.run_program(tool("driver"), "auth", "-steps=2000", "-etcd", *servers, code=1),
+                         "mismatch in request .*AuthRoleListRequest")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Runs other projects' programs beside the nodes. ETCD_TOOLS is the directory that tests/etcd/install.sh prints."""
 
 import os
+import shutil
 import subprocess
 
 import etcd_api
@@ -12,6 +13,11 @@ from troupe.keyspace.v1 import keyspace_pb2, keyspace_pb2_grpc
 
 def tool(name):
     return os.path.join(os.environ["ETCD_TOOLS"], name)
+
+
+def debian_tool(name):
+    """A program of etcd 3.4, where etcdctl had the commands of etcdutl."""
+    return shutil.which(name) or shutil.which("etcdctl")
 
 
 def describe(asked, keyspace):
@@ -76,7 +82,7 @@ class ProgramsTest(node.NodeTest):
             self.run_program(find("etcdutl"), "snapshot", "restore", *restore, *member)
         self.spawn(find("etcd"), *member, "--unsafe-no-fsync", "--log-level=error", "--listen-peer-urls=" + peer,
                    "--listen-client-urls=http://" + address, "--advertise-client-urls=http://" + address,
-                   "--max-txn-ops=4096")
+                   "--max-txn-ops=4096", "--bcrypt-cost=4")
         return address
 
     def start_troupe(self):

@@ -98,6 +98,7 @@ def etcd(job: Job) -> None:
     if tools := etcd_programs(job, "tools"):
         process_tests("etcd_differential")(job, "differential", ETCD_TOOLS=tools)
         process_tests("etcdctl")(job, "etcdctl", ETCD_TOOLS=tools)
+        process_tests("etcdctl_auth")(job, "etcdctl-auth", ETCD_TOOLS=tools)
         process_tests("etcd_migration")(job, "migration", ETCD_TOOLS=tools)
         if checker := job.install("checker", "tests/porcupine/install.sh", f"{job.cache}/porcupine"):
             process_tests("etcd_porcupine")(job, "history", ETCD_TOOLS=tools, PORCUPINE=checker)

@@ -114,7 +114,7 @@ GATE = [
     Step("etcd", actions.etcd, "test go partitions etcd", minutes=15,
          reads="tests/etcd/* tests/porcupine/* tests/process/etcd/requirements.txt",
          tests=process_tests("etcd_differential", "etcdctl", "etcd_porcupine", "etcd_kubernetes", "python_clients",
-                             "etcd_clients", "etcd_migration")),
+                             "etcd_clients", "etcd_migration", "etcdctl_auth")),
     Step("sdks", sdks.test_current, "test sdks partitions", minutes=50,
          reads="clients/* bench/messaging/* tests/compat/mocks/*",
          tests=process_tests("sdk_conformance", "room", "released_sdk", "orders", "jobs", "sdk_workers")),

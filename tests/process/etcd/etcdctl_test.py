@@ -3,6 +3,7 @@
 import json
 import pathlib
 import signal
+import subprocess
 
 import claims
 import node
@@ -56,6 +57,37 @@ class EtcdctlTest(ProgramsTest):
         self.assertEqual(self.etcdctl("alarm", "list"), "")
         self.assertIn("Snapshot saved",
                       self.etcdctl("snapshot", "save", self.directory + "/snapshot", at=self.endpoints[0]))
+
+    def test_down_member(self):
+        down, restarted, untouched = self.nodes[2], self.nodes[1], self.nodes[0]
+
+        def start_again(member):
+            member.start("--etcd-listen=" + member.etcd_address, listen=member.address)
+
+        def check_health(asked):
+            return subprocess.run(self.command("endpoint", "health", "--cluster", "--command-timeout=5s", at=asked),
+                                  capture_output=True, text=True, timeout=node.DEADLINE)
+
+        def assert_only_one_is_unhealthy(asked):
+            def two_are_healthy():
+                done = check_health(asked.etcd_address)
+                self.assertNotEqual(done.returncode, 0, done.stdout + done.stderr)
+                return (done.stdout + done.stderr).count(" is healthy") == 2 and done
+
+            report = node.wait_until("two are healthy", two_are_healthy)
+            self.assertIn(down.etcd_address + " is unhealthy", report.stderr)
+            members = json.loads(self.etcdctl("member", "list", "--write-out=json", at=asked.etcd_address))["members"]
+            self.assertCountEqual([each["clientURLs"] for each in members], [["http://" + at] for at in self.endpoints])
+
+        node.wait_until("all are healthy", lambda: check_health(untouched.etcd_address).returncode == 0)
+        down.kill()
+        node.wait_until("the node counts as dead", lambda: untouched.members().get(down.name) in (None, "DEAD"))
+        assert_only_one_is_unhealthy(untouched)
+        restarted.stop()
+        start_again(restarted)
+        assert_only_one_is_unhealthy(restarted)
+        start_again(down)
+        node.wait_until("all are healthy again", lambda: check_health(restarted.etcd_address).returncode == 0)
 
     def test_a_lock_passes_from_a_killed_holder_to_one_waiter_at_a_time(self):
         holder = self.spawn(*self.command("lock", "--ttl=5", "job"))

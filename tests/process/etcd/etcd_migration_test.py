@@ -4,7 +4,6 @@ import contextlib
 import json
 import pathlib
 import re
-import shutil
 import time
 
 import claims
@@ -14,11 +13,15 @@ import node
 import pexpect
 import tls_cluster
 from cli_jobs import REFUSED
-from etcd_programs import tool
+from etcd_api import assert_error
+from etcd_logins import ANONYMOUS, DENIED, WRONG_PASSWORD, log_in, logs_in
+from etcd_programs import debian_tool, tool
 from etcd_snapshots import IMPORT, SnapshotsTest, contents, fill, put_many, revision
 from terminal import Terminal
 
 MIB = 1 << 20
+IMPORTED = "note: imported 2 users and 2 roles of etcd\n"
+ENABLED = "note: authentication is now enabled on etcd's port\n"
 
 
 class MigrationTest(SnapshotsTest, tls_cluster.TlsTest):
@@ -109,38 +112,121 @@ class CasesOfEachVersion:
         self.assertIn("no checksum", self.troupe(n1, *IMPORT, f"{self.directory}/etcd-{address}/member/snap/db"))
         self.assert_contents(troupe, expected)
 
-    def test_protected_keys_need_access_control_or_a_flag(self):
+    def protected_etcd(self):
+        """Saves an etcd with authentication, where `app` may write /app/ and read /shared. Returns its address."""
         address, old = self.etcd()
-        old.Put(key=b"secret", value=b"1")
+        for key in (b"/app/a", b"/shared", b"secret"):
+            old.Put(key=key, value=b"1")
         for command in (
-            "user add root:pw",
-            "user add app:pw",
+            "user add root:root-pw",
             "role add root",
             "user grant-role root root",
+            "user add app:app-pw",
+            "role add tenant",
+            "role grant-permission tenant --prefix readwrite /app/",
+            "role grant-permission tenant read /shared",
+            "user grant-role app tenant",
             "auth enable",
         ):
             self.etcdctl(address, *command.split())
-        self.save(address, "--user=root:pw")
-        plain, client = self.start_single("plain")
-        for command in (IMPORT, IMPORT[:-1]):
-            self.assertIn("--allow-unprotected", self.troupe(plain, *command, self.file, code=REFUSED))
-        self.assertEqual((client.items(), self.troupe(plain, "count")), ({}, "0\n"))
-        for output in (
-            self.troupe(plain, *IMPORT, "--allow-unprotected", self.file),
-            self.troupe(self.start_tls_node("--shards=1"), *self.tls_flags("admin"), *IMPORT, self.file),
-        ):
-            self.assertRegex(output, '2 users of etcd: "app", "root"\n.*1 role of etcd: "root"\nOK  1 key written')
+        self.save(address, "--user=root:root-pw")
+        return address
 
-        self.etcdctl(address, "--user=root:pw", "auth", "disable")
+    def assert_imported_users(self, client):
+        """`client` is anonymous."""
+        node.wait_until("the node asks for a login", lambda: logs_in(client, "root", "root-pw"))
+        assert_error(self, *ANONYMOUS, client.Range, key=b"/app/a")
+        assert_error(self, *WRONG_PASSWORD, client.Authenticate, name="app", password="root-pw")
+        root, app = log_in(client, "root", "root-pw"), log_in(client, "app", "app-pw")
+        self.assertEqual(root.items(), {b"/app/a": b"1", b"/shared": b"1", b"secret": b"1"})
+        self.assertEqual(root.UserGet(name="app").roles, ["tenant"])
+        self.assertEqual(app.Put(key=b"/app/a", value=b"2", prev_kv=True).prev_kv.value, b"1")
+        self.assertEqual(app.Range(key=b"/shared").kvs[0].value, b"1")
+        assert_error(self, *DENIED, app.Put, key=b"/shared")
+        assert_error(self, *DENIED, app.Range, key=b"secret")
+        assert_error(self, *DENIED, app.UserGrantRole, user="app", role="root")
+
+    def test_import_users(self):
+        address = self.protected_etcd()
+        nodes = self.start_cluster(flags=[etcd_api.LISTEN, "--shards=1"])
+        self.await_copies(nodes[0])
+        output = self.troupe(nodes[0], *IMPORT, self.file)
+        self.assertIn(IMPORTED, output)
+        self.assertIn(ENABLED, output)
+        for each in nodes:
+            client = etcd_api.connect(self, each)
+            self.assert_imported_users(client)
+            log_in(client, "app", "app-pw").Put(key=b"/app/a", value=b"1")
+        for command in ("user list", "role list", "role get tenant"):
+            words = ["--user=root:root-pw", *command.split()]
+            self.assertEqual(self.etcdctl(nodes[1].etcd_address, *words), self.etcdctl(address, *words))
+
+    def test_users_move_to_nodes_with_tls_unless_they_are_skipped(self):
+        self.protected_etcd()
+        n1 = self.start_tls_node(etcd_api.LISTEN, "--shards=1")
+        output = self.troupe(n1, *self.tls_flags("admin"), *IMPORT[:-1], "--keyspace=bare", "--skip-users", self.file)
+        self.assertRegex(output, '2 users of etcd: "app", "root"\n.*2 roles of etcd: "root", "tenant"\nOK  3 keys')
+        client = etcd_api.connect(self, n1, tls=True)
+        assert_error(self, *WRONG_PASSWORD, client.Authenticate, name="app", password="app-pw")
+        self.assertIn(IMPORTED, self.troupe(n1, *self.tls_flags("admin"), *IMPORT, self.file))
+        self.assert_imported_users(client)
+
+    def test_a_user_whose_name_is_taken_is_named_and_skipped(self):
+        self.protected_etcd()
+        n1 = self.start_tls_node(etcd_api.LISTEN, "--shards=1")
+        self.add_user(n1, "app", "--read=native/")
+        output = self.troupe(n1, *self.tls_flags("admin"), *IMPORT, self.file, code=REFUSED)
+        self.assertRegex(output, '(?m)^skipped user "?app')
+        client = etcd_api.connect(self, n1, tls=True)
+        self.assertEqual(len(log_in(client, "root", "root-pw").items()), 3)
+        assert_error(self, *WRONG_PASSWORD, client.Authenticate, name="app", password="app-pw")
+
+    def assert_refused_as_unprotected(self, to, *command):
+        errors = self.troupe(to, *command, self.file, code=REFUSED)
+        self.assertIn("nothing was imported", errors)
+        self.assertIn("--allow-unprotected", errors)
+
+    def test_protected_keys_need_access_control_or_a_flag(self):
+        self.protected_etcd()
+        plain, client = self.start_single("plain")
+        self.assert_refused_as_unprotected(plain, *IMPORT[:-1], "--keyspace=other")
+        self.assert_refused_as_unprotected(plain, *IMPORT, "--skip-users")
+        self.assertIn("--allow-unprotected", self.troupe(plain, *IMPORT[:-1], self.file, code=REFUSED))
+        self.assertEqual((client.items(), client.UserList().users, self.troupe(plain, "count")), ({}, [], "0\n"))
+        self.assertNotIn("other", self.troupe(plain, "keyspace", "list"))
+
+        output = self.troupe(plain, *IMPORT, "--allow-unprotected", self.file)
+        self.assertIn(IMPORTED, output)
+        self.assertNotIn(ENABLED, output)
+        self.assertEqual((len(client.items()), client.AuthStatus().enabled), (3, False))
+
+    def test_an_import_is_refused_if_no_root_would_remain(self):
+        address = self.protected_etcd()
+        plain, client = self.start_single("plain")
+        # The users of an etcd without authentication take their names in another keyspace.
+        protected = self.file.read_bytes()
+        self.etcdctl(address, "--user=root:root-pw", "auth", "disable")
         self.save(address)
-        self.assertIn("2 users", self.troupe(plain, "import", "--format=etcd", "--keyspace=open", self.file))
+        self.assertIn(IMPORTED, self.troupe(plain, *IMPORT[:-1], "--keyspace=open", self.file))
+        self.file.write_bytes(protected)
+        self.assert_refused_as_unprotected(plain, *IMPORT)
+        self.assertEqual((client.items(), client.RoleList().roles, client.AuthStatus().enabled), ({}, [], False))
+
+    def test_users_of_an_etcd_without_authentication_wait_until_it_is_enabled(self):
+        address = self.protected_etcd()
+        self.etcdctl(address, "--user=root:root-pw", "auth", "disable")
+        self.save(address)
+        plain, client = self.start_single("plain")
+        output = self.troupe(plain, *IMPORT, self.file)
+        self.assertIn(IMPORTED, output)
+        self.assertNotIn(ENABLED, output)
+        self.assertEqual(len(client.items()), 3)
+        client.AuthEnable()
+        self.assert_imported_users(client)
 
 
 class OldEtcdTest(CasesOfEachVersion, MigrationTest):
-    @staticmethod
-    def find(name):
-        """Before 3.5, etcdctl had the commands of etcdutl."""
-        return shutil.which(name) or shutil.which("etcdctl")
+    find = staticmethod(debian_tool)
 
 
 class NewEtcdTest(CasesOfEachVersion, MigrationTest):

@@ -16,6 +16,10 @@ import claims
 import etcd_api
 import node
 import ports
+from etcd_api import assert_error
+from etcd_logins import ANONYMOUS, DENIED, log_in, logs_in
+from etcd_programs import debian_tool
+from etcd_snapshots import IMPORT, SnapshotsTest
 
 # A virtual environment with requirements.txt.
 VENV = os.environ["ETCD_PYTHON_CLIENTS"]
@@ -23,6 +27,17 @@ POSTGRES = os.path.dirname(max(glob.glob("/usr/lib/postgresql/*/bin/postgres")))
 TTL = 20  # the least that Patroni allows
 PATIENCE = 180
 LEADER_KEY = b"/service/shop/leader"
+LOGIN = {"username": "shop", "password": "shop-pw"}
+# As Pigsty does.
+ADD_TENANT = [
+    "user add root:root-pw",
+    "user grant-role root root",
+    "role add shop",
+    "role grant-permission shop --prefix readwrite /service/shop/",
+    "user add shop:shop-pw",
+    "user grant-role shop shop",
+    "auth enable",
+]
 
 # PostgreSQL does not run as root.
 NOBODY = pwd.getpwnam("nobody")
@@ -32,16 +47,16 @@ UNPRIVILEGED = {"user": NOBODY.pw_uid, "group": NOBODY.pw_gid, "extra_groups": [
 class Database:
     """One Patroni with its PostgreSQL. `home` has the Python packages in lib/."""
 
-    def __init__(self, home, name, endpoint):
+    def __init__(self, home, name, endpoint, login):
         self.home, self.name = home, name
         self.port = ports.reserve_port()
         self.log = home / f"{name}.log"
         self.process = None
         api, address = node.lasting_address(), f"127.0.0.1:{self.port}"
-        self.config = json.dumps({
+        self.config = {
             "scope": "shop",
             "name": name,
-            "etcd3": {"host": endpoint},  # it finds the others in the member list
+            "etcd3": {"host": endpoint, **login},  # it finds the others in the member list
             "restapi": {"listen": api, "connect_address": api},
             "watchdog": {"mode": "off"},
             "bootstrap": {"dcs": {"ttl": TTL, "loop_wait": 1, "retry_timeout": 9}, "initdb": ["no-sync"]},
@@ -56,11 +71,11 @@ class Database:
                 "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "replicator"}},
                 "parameters": {"unix_socket_directories": "", "fsync": "off", "shared_buffers": "16MB"},
             },
-        })
+        }
 
     def start(self):
         environment = {"PATH": os.defpath, "HOME": self.home, "PYTHONPATH": self.home / "lib",
-                       "PATRONI_CONFIGURATION": self.config}
+                       "PATRONI_CONFIGURATION": json.dumps(self.config)}
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([sys.executable, "-m", "patroni"], env=environment, cwd=self.home,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
@@ -91,7 +106,7 @@ class Database:
         return self.log.read_text().count("the leader with the lock")
 
 
-class PythonClientsTest(node.NodeTest):
+class PythonClientsTest(SnapshotsTest):
     def setUp(self):
         super().setUp()
         self.databases = []
@@ -113,8 +128,8 @@ class PythonClientsTest(node.NodeTest):
             subprocess.run(["chown", "-R", NOBODY.pw_name, home], check=True)
         return home
 
-    def start_database(self, home, name, endpoint):
-        database = Database(home, name, endpoint)
+    def start_database(self, home, name, endpoint, **login):
+        database = Database(home, name, endpoint, login)
         self.addCleanup(database.crash)
         database.start()
         self.databases.append(database)
@@ -160,6 +175,61 @@ class PythonClientsTest(node.NodeTest):
         while not changes or changes[-1].mod_revision < last_revision:
             changes += [event.kv for event in next(leaders).events]
         self.assertEqual([kv.value for kv in changes], [b"first", b"", b"second", b"", b"first"])
+
+    def etcdctl(self, address, command):
+        self.run_program(debian_tool("etcdctl"), "--endpoints=" + address, "--dial-timeout=30s",
+                         "--command-timeout=30s", *command.split())
+
+    def tenant_client(self):
+        """Checks that every node keeps the user within its prefix."""
+        for each in self.nodes:
+            client = etcd_api.connect(self, each)
+            node.wait_until("the user logs in", lambda client=client: logs_in(client, *LOGIN.values()))
+            assert_error(self, *ANONYMOUS, client.Range, key=LEADER_KEY)
+            tenant = log_in(client, *LOGIN.values())
+            assert_error(self, *DENIED, tenant.Range, key=b"/service/", range_end=b"/service0")
+        return tenant
+
+    def test_patroni_fails_over_with_a_user_that_has_only_its_prefix(self):
+        home, endpoint = self.make_home(), self.nodes[0].etcd_address
+        for command in ADD_TENANT:
+            self.etcdctl(endpoint, command)
+        tenant = self.tenant_client()
+        first = self.start_database(home, "first", endpoint, **LOGIN)
+        node.wait_until("the first database leads", first.renewals, PATIENCE)
+        second = self.start_database(home, "second", endpoint, **LOGIN)
+        self.assertEqual(first.sql("CREATE TABLE orders ()"), "CREATE TABLE")
+        self.add_order(first, second, 1)
+
+        first.crash()
+        second.await_result("SELECT count(*), pg_is_in_recovery() FROM orders", "1|f")
+        self.assertEqual(tenant.Range(key=LEADER_KEY).kvs[0].value, b"second")
+        for each in self.databases:
+            self.assertNotRegex(each.log.read_text(), "(?i)permission ?denied|watchprefix failed")
+
+    def test_patroni_keeps_its_password_and_its_cluster_after_an_import(self):
+        home, etcd = self.make_home(), self.start_etcd(find=debian_tool)
+        for command in ADD_TENANT:
+            self.etcdctl(etcd, command)
+        first = self.start_database(home, "first", etcd, **LOGIN)
+        node.wait_until("the first database leads", first.renewals, PATIENCE)
+        self.assertEqual(first.sql("CREATE TABLE orders ()"), "CREATE TABLE")
+        system_id = first.sql("SELECT system_identifier FROM pg_control_system()")
+        first.crash()
+
+        self.etcdctl(etcd, f"--user=root:root-pw snapshot save {self.file}")
+        self.troupe(self.nodes[0], *IMPORT, self.file)
+        tenant = self.tenant_client()
+        self.assertEqual(tenant.Range(key=b"/service/shop/initialize").kvs[0].value.decode(), system_id)
+
+        before = first.renewals()
+        first.config["etcd3"]["host"] = self.nodes[0].etcd_address
+        first.start()
+        node.wait_until("the first database leads again", lambda: first.renewals() > before, PATIENCE)
+        first.await_result("SELECT pg_is_in_recovery()", "f")
+        second = self.start_database(home, "second", self.nodes[1].etcd_address, **LOGIN)
+        self.add_order(first, second, 1)
+        self.assertEqual(tenant.Range(key=LEADER_KEY).kvs[0].value, b"first")
 
     def run_check(self, name):
         script = os.path.join(os.path.dirname(__file__), name)

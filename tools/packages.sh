@@ -46,8 +46,8 @@ for_debian13=(debootstrap git)
 for_image=(aardvark-dns debootstrap iproute2 iptables netavark podman runc)
 for_container=(debootstrap)
 for_old_commits=(grpc-proto)
-# These are never installed, since that starts services; see unpack_proxies.sh. Pebble is an ACME server.
-unpacked_proxies=(haproxy nginx libnginx-mod-stream caddy pebble)
+# These are never installed, since that starts services; see unpack_proxies.sh. Pebble and lego speak ACME.
+unpacked_proxies=(haproxy nginx libnginx-mod-stream caddy pebble lego)
 
 # These are installed only where apt has them. Without Clang, GCC compiles. Other versions of clang-format format
 # differently. gold is a part of binutils in Debian 12, and only that release's tarball needs libstdc++-12-pic.

@@ -1,6 +1,7 @@
 """Debian's HAProxy, nginx and Caddy with the files of deploy/proxies, in front of three nodes with TLS.
 
-The test runs in a network that has only loopback, so Caddy cannot reach a public CA.
+One case has no proxy: lego renews a node's own HTTP certificate. The test runs in a network that has only loopback,
+so neither Caddy nor lego can reach a public CA.
 """
 
 import contextlib
@@ -263,6 +264,51 @@ class ProxyTest(tls_cluster.TlsTest):
             websocket = WebSocket(self, SITE + ":443", tls=public, origin=page["Origin"], Host=SITE)
             websocket.send({"hello": {"token": token}})
             self.assertEqual(websocket.ok(KV + "Get", {"key": b64(b"app/a")})["value"], b64(LARGEST_VALUE))
+
+    def lego(self, *command: str) -> None:
+        done = subprocess.run([ROOT + "/usr/bin/lego", "--server=https://127.0.0.1:14000/dir", "--accept-tos",
+                               "--email=admin@example.com", f"--path={self.directory}/lego", "--domains=" + SITE,
+                               "--http", "--http.port=127.0.0.1:80", *command],
+                              env={"LEGO_CA_CERTIFICATES": self.cert_file("ca.crt")}, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=2 * node.DEADLINE)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_a_running_node_serves_the_http_certificate_that_lego_renews(self) -> None:
+        public, private = self.start_acme_server(), ssl.create_default_context(cafile=self.cert_file("ca.crt"))
+        private.set_alpn_protocols(["h2"])
+        self.lego("run")
+        files, db1 = f"{self.directory}/lego/certificates/{SITE}", self.nodes[0]
+        db1.stop()
+        db1.start(*self.tls_flags("db1"), "--http=127.0.0.1:443", f"--http-tls-cert={files}.crt",
+                  f"--http-tls-key={files}.key", listen=db1.address)
+        self.admin(db1, "status", "--wait=healthy", "--timeout=25s")
+        bob = {"Authorization": "Bearer " + self.add_user(db1, "bob", "--read=app/", "--write=app/")}
+        issued = first_certificate(files + ".crt")
+        self.assertEqual(served_certificate(SITE, 443, public), issued)
+        self.assertEqual(https(SITE, public, "/v1/kv/app/a", "PUT", body=b"1", headers=bob)[0], 200)
+        websocket = WebSocket(self, SITE + ":443", tls=public, origin="https://" + SITE, Host=SITE)
+        websocket.send({"hello": {"token": bob["Authorization"].removeprefix("Bearer ")}})
+
+        self.lego("renew", "--days=9999", "--no-random-sleep")
+        renewed = first_certificate(files + ".crt")
+        self.assertNotEqual(renewed, issued)
+        node.wait_until("the node serves the new certificate", lambda: served_certificate(SITE, 443, public) == renewed)
+        self.assertEqual(https(SITE, public, "/v1/kv/app/a", headers=bob), (200, b"1"))
+        self.assertEqual(https(SITE, public, "/v1/kv/app/a")[0], 401)
+        self.assertEqual(websocket.ok(KV + "Get", {"key": b64(b"app/a")})["value"], b64(b"1"))
+        self.assertEqual(served_certificate(HOSTS["db1"], 7101, private), first_certificate(self.cert_file("db1.crt")))
+
+
+def first_certificate(path: str) -> bytes:
+    """In DER, from a chain in PEM."""
+    first, footer, _ = node.read_text(path).partition(ssl.PEM_FOOTER)
+    return ssl.PEM_cert_to_DER_cert(first + footer)
+
+
+def served_certificate(host: str, port: int, context: ssl.SSLContext) -> bytes | None:
+    """In DER. The handshake fails unless the context trusts it."""
+    with context.wrap_socket(socket.create_connection((host, port), node.DEADLINE), server_hostname=host) as connection:
+        return connection.getpeercert(binary_form=True)
 
 
 def https(host: str, context: ssl.SSLContext, path: str, method: str = "GET", **request: Any) -> tuple[int, bytes]:

@@ -14,7 +14,7 @@ import pexpect
 import tls_cluster
 from cli_jobs import REFUSED
 from etcd_api import assert_error
-from etcd_logins import ANONYMOUS, DENIED, WRONG_PASSWORD, log_in, logs_in
+from etcd_logins import ANONYMOUS, DENIED, WRONG_PASSWORD, log_in
 from etcd_programs import debian_tool, tool
 from etcd_snapshots import IMPORT, SnapshotsTest, contents, fill, put_many, revision
 from terminal import Terminal
@@ -134,7 +134,6 @@ class CasesOfEachVersion:
 
     def assert_imported_users(self, client):
         """`client` is anonymous."""
-        node.wait_until("the node asks for a login", lambda: logs_in(client, "root", "root-pw"))
         assert_error(self, *ANONYMOUS, client.Range, key=b"/app/a")
         assert_error(self, *WRONG_PASSWORD, client.Authenticate, name="app", password="root-pw")
         root, app = log_in(client, "root", "root-pw"), log_in(client, "app", "app-pw")
@@ -150,11 +149,14 @@ class CasesOfEachVersion:
         address = self.protected_etcd()
         nodes = self.start_cluster(flags=[etcd_api.LISTEN, "--shards=1"])
         self.await_copies(nodes[0])
+        clients = [etcd_api.connect(self, each) for each in nodes]
         output = self.troupe(nodes[0], *IMPORT, self.file)
+        # No node may serve the keys before it knows that they are protected.
+        for client in reversed(clients):
+            assert_error(self, *ANONYMOUS, client.Range, key=b"secret")
         self.assertIn(IMPORTED, output)
         self.assertIn(ENABLED, output)
-        for each in nodes:
-            client = etcd_api.connect(self, each)
+        for client in clients:
             self.assert_imported_users(client)
             log_in(client, "app", "app-pw").Put(key=b"/app/a", value=b"1")
         for command in ("user list", "role list", "role get tenant"):
@@ -175,7 +177,7 @@ class CasesOfEachVersion:
         self.protected_etcd()
         n1 = self.start_tls_node(etcd_api.LISTEN, "--shards=1")
         self.add_user(n1, "app", "--read=native/")
-        output = self.troupe(n1, *self.tls_flags("admin"), *IMPORT, self.file, code=REFUSED)
+        output = self.troupe(n1, *self.tls_flags("admin"), *IMPORT, self.file)
         self.assertRegex(output, '(?m)^skipped user "?app')
         client = etcd_api.connect(self, n1, tls=True)
         self.assertEqual(len(log_in(client, "root", "root-pw").items()), 3)

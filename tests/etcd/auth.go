@@ -36,6 +36,18 @@ func sendToAuth(ctx context.Context, server *grpc.ClientConn, request proto.Mess
 	panic(request)
 }
 
+func refusesLogin(err error) bool {
+	return errors.Is(err, rpctypes.ErrGRPCUserEmpty) || errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken)
+}
+
+func isKeyRequest(request proto.Message) bool {
+	switch request.(type) {
+	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest:
+		return true
+	}
+	return false
+}
+
 // Removes the header and the revision from a response of Auth, and keeps only whether it has a token.
 func dropAuthDetails(message proto.Message) {
 	reflected := message.ProtoReflect()
@@ -239,7 +251,8 @@ func (a *authRun) change() proto.Message {
 }
 
 func (a *authRun) query() proto.Message {
-	user, role := &pb.AuthUserGetRequest{Name: a.user()}, &pb.AuthRoleGetRequest{Role: a.role()}
+	// etcd would take an empty name for that of an anonymous caller, and let it ask.
+	user, role := &pb.AuthUserGetRequest{Name: pick(a.Rand, allUsers...)}, &pb.AuthRoleGetRequest{Role: a.role()}
 	return pick[proto.Message](a.Rand, user, user, role, role, role,
 		&pb.AuthUserListRequest{}, &pb.AuthRoleListRequest{}, &pb.AuthStatusRequest{})
 }

@@ -16,6 +16,7 @@ intended differences:
   and sorts by them.
 - A token stays valid across AuthDisable and AuthEnable, as long as the password does.
 - A stream ends when its user loses a range.
+- Troupe checks the login before it looks at a request. etcd first refuses a malformed one, and answers an empty Txn.
 """
 
 import argparse

@@ -14,6 +14,9 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
@@ -42,10 +45,30 @@ func refusesLogin(err error) bool {
 
 func isKeyRequest(request proto.Message) bool {
 	switch request.(type) {
-	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest:
+	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *pb.WatchCreateRequest:
 		return true
 	}
 	return false
+}
+
+func isEmptyRange(key, end []byte) bool {
+	return len(end) > 0 && string(end) != "\x00" && bytes.Compare(key, end) >= 0
+}
+
+// Turns each empty range, at any depth, into its first key.
+func replaceEmptyRanges(request proto.Message) {
+	type keyRange interface {
+		GetKey() []byte
+		GetRangeEnd() []byte
+	}
+	check(protorange.Range(request.ProtoReflect(), func(path protopath.Values) error {
+		if part, ok := path.Index(-1).Value.Interface().(protoreflect.Message); ok {
+			if r, ok := part.Interface().(keyRange); ok && isEmptyRange(r.GetKey(), r.GetRangeEnd()) {
+				part.Clear(part.Descriptor().Fields().ByName("range_end"))
+			}
+		}
+		return nil
+	}))
 }
 
 // Removes the header and the revision from a response of Auth, and keeps only whether it has a token.
@@ -72,6 +95,7 @@ type authRun struct {
 	enabled   bool
 	passwords map[string]string            // by user
 	sessions  map[string]caller            // by user; a revoked one stays until it is refused
+	revoked   map[string]bool              // by user: whether its session's token is no longer valid
 	rangeEnds map[string]map[string][]byte // by role and key, so that no role has two ranges with the same key
 }
 
@@ -86,6 +110,9 @@ func (a *authRun) call(from caller, request proto.Message) {
 	default:
 		from.kind = from.name + ": "
 	}
+	if a.enabled && from.name != "root" {
+		replaceEmptyRanges(request)
+	}
 	want, got, err := a.servers.callAs(from, request)
 	if errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) {
 		delete(a.sessions, from.name)
@@ -95,6 +122,7 @@ func (a *authRun) call(from caller, request proto.Message) {
 	}
 	switch r := request.(type) {
 	case *pb.AuthenticateRequest:
+		a.revoked[r.Name] = false
 		a.sessions[r.Name] = caller{name: r.Name, etcdToken: want.(*pb.AuthenticateResponse).Token,
 			troupeToken: got.(*pb.AuthenticateResponse).Token}
 	case *pb.AuthEnableRequest:
@@ -108,8 +136,10 @@ func (a *authRun) call(from caller, request proto.Message) {
 		a.passwords[r.Name] = r.Password
 	case *pb.AuthUserChangePasswordRequest:
 		a.passwords[r.Name] = passwordOf(r)
+		a.revoked[r.Name] = true
 	case *pb.AuthUserDeleteRequest:
 		delete(a.passwords, r.Name)
+		a.revoked[r.Name] = true
 	case *pb.AuthRoleDeleteRequest:
 		delete(a.rangeEnds, r.Role)
 	}
@@ -117,6 +147,9 @@ func (a *authRun) call(from caller, request proto.Message) {
 
 // Logs in if necessary. A user that cannot log in is anonymous.
 func (a *authRun) as(user string) caller {
+	if !a.enabled && a.revoked[user] {
+		return caller{}
+	}
 	if _, loggedIn := a.sessions[user]; !loggedIn && a.enabled && a.passwords[user] != "" {
 		a.call(caller{}, &pb.AuthenticateRequest{Name: user, Password: a.passwords[user]})
 		if _, loggedIn = a.sessions[user]; !loggedIn {
@@ -194,7 +227,7 @@ func (a *authRun) grantRole() *pb.AuthUserGrantRoleRequest {
 // A range that the role may have. Some are invalid.
 func (a *authRun) rangeOf(role string) (key, end []byte) {
 	key, end = a.key(), a.rangeEnd()
-	if inverted := len(end) > 0 && string(end) != "\x00" && bytes.Compare(key, end) >= 0; inverted {
+	if isEmptyRange(key, end) {
 		if a.oneIn(3) || bytes.Equal(key, end) {
 			return key, end
 		}
@@ -260,17 +293,17 @@ func (a *authRun) query() proto.Message {
 func (a *authRun) useKeys() {
 	from := a.anybody()
 	switch percent := a.IntN(100); {
-	case percent < 15:
+	case percent < 10:
 		a.call(from, a.get())
-	case percent < 40:
+	case percent < 35:
 		put := a.put()
-		if a.oneIn(3) {
+		if a.oneIn(2) {
 			put.Lease = a.lease()
 		}
 		a.call(from, put)
-	case percent < 47:
+	case percent < 41:
 		a.call(from, a.deleteRange())
-	case percent < 72:
+	case percent < 63:
 		// A greater depth makes it smaller, and so more often allowed.
 		a.call(from, a.txn(a.IntN(3), new(bool)))
 	case percent < 92:
@@ -317,7 +350,7 @@ func (a *authRun) switchAuth() {
 
 func compareAuth(p *pair, seed uint64, steps int) {
 	a := &authRun{generator: generator{rand.New(rand.NewPCG(seed, 0)), p}, passwords: map[string]string{},
-		sessions: map[string]caller{}, rangeEnds: map[string]map[string][]byte{}}
+		sessions: map[string]caller{}, revoked: map[string]bool{}, rangeEnds: map[string]map[string][]byte{}}
 	a.enable()
 	for range steps {
 		switch permille := a.IntN(1000); {

@@ -74,7 +74,7 @@ func (p *pair) callAs(from caller, request proto.Message) (response, response, e
 	want, wantErr := send(p.etcd, from.etcdToken, request)
 	got, gotErr := send(p.nextNode(), from.troupeToken, request)
 	if refusesLogin(gotErr) && !refusesLogin(wantErr) && isKeyRequest(request) {
-		// etcd has refused a malformed request first, or answered an empty one. It must refuse a plain one as Troupe did.
+		// etcd checks the login later, and only cancels a watch. It must refuse a plain read as Troupe has.
 		_, wantErr = send(p.etcd, from.etcdToken, &pb.RangeRequest{Key: []byte("a")})
 	}
 	p.caller = from.name

@@ -17,6 +17,9 @@ intended differences:
 - A token stays valid across AuthDisable and AuthEnable, as long as the password does.
 - A stream ends when its user loses a range.
 - Troupe checks the login before it looks at a request. etcd first refuses a malformed one, and answers an empty Txn.
+- Without a valid login, Troupe ends a watch's stream. etcd cancels the watch, with the same code and text.
+- Troupe refuses a revoked token even while authentication is disabled.
+- For an empty range, a user needs only its first key in Troupe.
 """
 
 import argparse
@@ -45,6 +48,7 @@ AUTH_OUTCOMES = [
     *(f"limited: {name}Request {DENIED}" for name in BY_PERMISSION + ONLY_FOR_ROOTS),
     *(f"root: {name}Request OK" for name in BY_PERMISSION + ONLY_FOR_ROOTS),
     *(f"anonymous: {name}Request {ANONYMOUS}" for name in [*BY_PERMISSION, "LeaseGrant"]),
+    "anonymous: WatchCreateRequest refused: rpc error: code = InvalidArgument desc = etcdserver: user name is empty",
     "limited: WatchCreateRequest refused: rpc error: code = PermissionDenied",
     "limited: PutRequest Unauthenticated etcdserver: invalid auth token",
     "anonymous: AuthenticateRequest OK",
@@ -83,7 +87,7 @@ class DifferentialTest(ProgramsTest):
 
     def test_random_users_roles_and_requests(self):
         options = ARGUMENTS.parse_args()
-        single = self.start_node(etcd_api.LISTEN, "--shards=1")
+        single = self.start_node(etcd_api.LISTEN, "--shards=1", sync_ms=0)
         counts = self.compare("auth", f"-seed={options.seed}", f"-steps={options.steps}", nodes=[single.etcd_address])
         self.assertEqual([outcome for outcome in AUTH_OUTCOMES if outcome not in counts], [], options)
 

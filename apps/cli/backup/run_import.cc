@@ -363,6 +363,7 @@ Command DefineImport() {
       .name = "import",
       .run = RunImport,
       .consequence = ImportConsequence,
+      .usage = "FILE [--FLAG...]",
       .arguments = {{.name = "FILE"}},
       .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber},
                 {"--format", "NAME", "jsonl for an export (default), etcd or consul"},

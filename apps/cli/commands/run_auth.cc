@@ -303,8 +303,8 @@ Command DefineAuth() {
               "A role holds permissions, and a user has roles. A client proves that it is a user with a\n"
               "certificate (see help certs) or a token. Users and roles can be prepared at any time, but they\n"
               "are enforced only when the nodes require TLS.\n\n"
-              "Users and roles that were made with etcdctl are listed too, and can be removed here. Such a role is\n"
-              "named KEYSPACE/NAME.\n\n"
+              "Users and roles that were made with etcdctl are listed too, and can be removed here. Such a role\n"
+              "is named KEYSPACE/NAME.\n\n"
               "Most flags may be repeated. A PREFIX has no wildcards, and an empty one matches everything.",
           .examples =
               "auth whoami\n"

@@ -15,7 +15,8 @@ type DeadLetter struct {
 	// Number identifies it among the actor's dead letters.
 	Number uint64
 	Method string
-	// Arg is nil if there is none, or if it is protobuf that no running node can convert.
+	// Arg is nil if there is none, or if it is protobuf that no running node can convert. A feed's record that is not
+	// JSON is given as a JSON string.
 	Arg json.RawMessage
 	// Sender and Reminder are empty for a client's message.
 	Sender, Reminder string
@@ -27,11 +28,19 @@ type DeadLetter struct {
 func deadLettersOf(wire []*actorv1.DeadLetterInfo) (letters []DeadLetter) {
 	for _, l := range wire {
 		letters = append(letters, DeadLetter{
-			Actor: l.Actor, Number: l.Number, Method: l.Message.GetType(), Arg: jsonOf(l.Message), Sender: l.Sender,
+			Actor: l.Actor, Number: l.Number, Method: l.Message.GetType(), Arg: argOf(l.Message), Sender: l.Sender,
 			Reminder: l.Reminder, Error: l.Error, Sent: time.UnixMilli(l.SentMs), Failed: time.UnixMilli(l.FailedMs),
 		})
 	}
 	return letters
+}
+
+func argOf(message *actorv1.StoredPayload) json.RawMessage {
+	arg := jsonOf(message)
+	if arg != nil && !json.Valid(arg) {
+		arg, _ = json.Marshal(string(arg)) // Any string can be encoded.
+	}
+	return arg
 }
 
 // DeadLetters yields the actor's dead letters, oldest first. An error ends the sequence.

@@ -1,6 +1,7 @@
 package troupetest_test
 
 import (
+	"encoding/json"
 	"testing"
 
 	"google.golang.org/grpc/codes"
@@ -23,7 +24,12 @@ func TestFeedDeliversToTheActorOfTheSubject(t *testing.T) {
 	f.equal(codeOf(err), codes.AlreadyExists)
 	info, err := topic.Describe(ctx)
 	f.equal([]any{info.Feeds, err}, []any{map[string]troupe.FeedInfo{"book": {ActorType: "account", Method: "add"}}, nil})
-	_, err = topic.Append(ctx, troupe.Record{Subject: "a", Data: []byte("3")})
+	_, err = topic.Append(ctx, troupe.Record{Subject: "a", Data: []byte("{not json")},
+		troupe.Record{Subject: "a", Data: []byte("3")})
 	f.equal(err, nil)
 	f.advanceUntil(func() bool { return f.state("a").Balance == 3 })
+	status, err := f.Client().Actor("account:a").Status(ctx)
+	f.equal([]any{len(status.DeadLetters), err}, []any{1, nil})
+	_, err = json.Marshal(status.DeadLetters)
+	f.equal(err, nil)
 }

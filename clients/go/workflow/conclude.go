@@ -73,9 +73,6 @@ func (s *state) restart(input json.RawMessage, nowMs int64) {
 	if s.Epoch == 0 {
 		next.FirstInput = s.Input
 	}
-	if !s.cancelWaits() { // The function has dealt with the cancellation, whose entry goes with the log.
-		next.Cancel = nil
-	}
 	next.Input, next.Epoch, next.EpochMs, next.Log = input, s.Epoch+1, nowMs, []entry{}
 	if !next.fits(maxFilledBytes) {
 		s.fail(Failed, overfills("the input of the restart", len(input)), nowMs)

@@ -199,7 +199,7 @@ func ceilMillis(duration time.Duration) int64 {
 }
 
 func (f *Flow) cancelAt(index int) {
-	f.state.Cancel.Entry = &index
+	f.state.Cancel = &cancellation{Epoch: f.state.Epoch, Index: &index}
 	f.state.Log[index].DoneMs, f.state.Log[index].Error = f.nowMs, failureOf(ErrCancelled)
 }
 

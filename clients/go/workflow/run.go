@@ -50,7 +50,7 @@ func (r Run[Input, Result]) Signal(ctx context.Context, name string, value any, 
 }
 
 // Cancel makes the function's current wait or its next call return ErrCancelled. A step in flight ends first. It does
-// nothing to a run that is finished, or has not started.
+// nothing to a run that is finished, has not started, or was cancelled before.
 func (r Run[Input, Result]) Cancel(ctx context.Context) error {
 	return r.client.Tell(ctx, r.actor, cancelMethod, nil)
 }

@@ -84,8 +84,9 @@ type signal struct {
 }
 
 type cancellation struct {
-	// The index of the entry at which the function has got ErrCancelled. It is nil until then.
-	Entry *int `json:"entry,omitempty"`
+	// These name the entry at which the function has got ErrCancelled. Index is nil until then.
+	Epoch int64 `json:"epoch,omitempty"`
+	Index *int  `json:"index,omitempty"`
 }
 
 func newState() state {
@@ -113,10 +114,10 @@ func (e *entry) String() string {
 
 func (s *state) beganMs() int64 { return cmp.Or(s.EpochMs, s.StartedMs) }
 
-func (s *state) cancelWaits() bool { return s.Cancel != nil && s.Cancel.Entry == nil }
+func (s *state) cancelWaits() bool { return s.Cancel != nil && s.Cancel.Index == nil }
 
 func (s *state) cancelledAt(index int) bool {
-	return s.Cancel != nil && s.Cancel.Entry != nil && *s.Cancel.Entry == index
+	return s.Cancel != nil && s.Cancel.Index != nil && s.Cancel.Epoch == s.Epoch && *s.Cancel.Index == index
 }
 
 func (s *state) hasUnsent() bool {

@@ -101,6 +101,20 @@ func TestCancellationLetsAStepInFlightEnd(t *testing.T) {
 	f.expectEchoes("down", "undo down")
 }
 
+func TestCancellationIsNotRepeatedAfterARestart(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, input string) (string, error) {
+		if err := flow.Sleep(day); err != nil && input == "input" {
+			return order.Restart("again")
+		}
+		return echo.Call(flow, input)
+	})
+	f.cancel()
+	f.cancel()
+	f.equal(f.status().Phase, workflow.Running)
+	f.Advance(day)
+	f.expectResult("again")
+}
+
 func TestEarlySignalsAreKeptInOrder(t *testing.T) {
 	f := newFixture(t, func(flow *workflow.Flow, _ string) (all string, _ error) {
 		for {

@@ -1,8 +1,9 @@
 """The shared libraries in the tarball.
 
-On Debian 12, no file may need a glibc newer than 2.34, or a libgcc_s newer than GCC 11's. Three libraries would:
+On Debian 12, no file may need a glibc newer than 2.34, or a libgcc_s newer than GCC 11's. Four libraries would:
 
   libarchive  arc4random_buf, 2.36   the CLI links it from libbsd
+  libcrypt    arc4random_buf, 2.36   Debian's archive is relinked with libbsd
   libstdc++   arc4random, 2.36       Debian's archive is relinked with libbsd
   libgcc_s    _dl_find_object, 2.35  it comes from the system, where glibc itself needs it
 
@@ -11,6 +12,7 @@ system's NSS modules. Debian 13's libraries need a newer glibc throughout, so th
 """
 
 import re
+import tempfile
 from pathlib import Path
 
 import host
@@ -18,16 +20,31 @@ from host import DebianPackage, output_of
 from tree import Tree
 
 
-def link_libstdcxx(target: Path) -> list[Path]:
-    """Links Debian's libstdc++ again, with arc4random from libbsd instead of glibc 2.36. Returns what that loads."""
-    archive, script = host.library_file("libstdc++.a"), host.library_file("libstdc++_pic.map")
-    if archive is None or script is None:
-        raise ValueError("the tarball needs the packages libstdc++-12-dev and libstdc++-12-pic; use ./run package")
+def relink(archive: Path, version_script: Path, target: Path) -> list[Path]:
+    """Makes a shared library that takes arc4random from libbsd instead of glibc 2.36. Returns what it loads."""
     output_of("gcc", "-shared", "-shared-libgcc", "-s", "-o", target, f"-Wl,-soname,{target.name},-z,defs,-z,relro",
-              f"-Wl,--version-script={script}", "-Wl,--whole-archive", archive, "-Wl,--no-whole-archive",
+              f"-Wl,--version-script={version_script}", "-Wl,--whole-archive", archive, "-Wl,--no-whole-archive",
               "-lbsd", "-lm")
     target.chmod(0o644)
     return host.shared_libraries([target])
+
+
+def link_libstdcxx(target: Path) -> list[Path]:
+    archive, script = host.library_file("libstdc++.a"), host.library_file("libstdc++_pic.map")
+    if archive is None or script is None:
+        raise ValueError("the tarball needs the packages libstdc++-12-dev and libstdc++-12-pic; use ./run package")
+    return relink(archive, script, target)
+
+
+def link_libcrypt(target: Path) -> list[Path]:
+    archive = host.library_file("libcrypt.a")
+    if archive is None:
+        raise ValueError("the tarball needs the package libcrypt-dev; use ./run package")
+    with tempfile.NamedTemporaryFile("w", suffix=".map") as script:
+        # The node calls only these two. bundle_libraries fails if a program needs another.
+        script.write("XCRYPT_2.0 { global: crypt_rn; crypt_gensalt_rn; local: *; };")
+        script.flush()
+        return relink(archive, Path(script.name), target)
 
 
 def bundle_libraries(tree: Tree, programs: list[Path], for_release: bool) -> list[DebianPackage]:
@@ -36,6 +53,7 @@ def bundle_libraries(tree: Tree, programs: list[Path], for_release: bool) -> lis
     relinked = tree.path("lib/troupe/libstdc++.so.6")
     if for_release:
         libraries |= {library.name: library for library in link_libstdcxx(relinked)}
+        libraries |= {library.name: library for library in link_libcrypt(relinked.with_name("libcrypt.so.1"))}
     del libraries["libgcc_s.so.1"]
     for name, library in libraries.items():
         if not relinked.with_name(name).exists():

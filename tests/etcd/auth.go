@@ -110,7 +110,7 @@ func (a *authRun) call(from caller, request proto.Message) {
 	default:
 		from.kind = from.name + ": "
 	}
-	if a.enabled && from.name != "root" {
+	if a.enabled && from.name != "root" && isKeyRequest(request) {
 		replaceEmptyRanges(request)
 	}
 	want, got, err := a.servers.callAs(from, request)

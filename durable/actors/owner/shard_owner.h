@@ -101,8 +101,6 @@ class ShardOwner : public Actor<ShardOwner> {
   void Await(const ActorPtr& actor, Future<R> future, Context& context, Take take);
   void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
-  // A write that changes nothing.
-  WriteKeys Barrier() const;
 
   // shard_owner_turns.cc
   void RunTurns(const ActorPtr& actor, pb::TurnBatch&& batch, Context& context);
@@ -112,6 +110,7 @@ class ShardOwner : public Actor<ShardOwner> {
   Future<pb::TurnResults> SendBatch(pb::TurnBatch&& batch, Instant deadline, HostDirectory::Target& target,
                                     Context& context);
   void OnTurns(OwnedActor& actor, absl::StatusOr<pb::TurnResults>&& results, Context& context);
+  void SearchCycles(Context& context);
 
   // shard_owner_wakes.cc
   // For reminders, for retries, and after a failover for the queues that the last owner left.
@@ -134,14 +133,13 @@ class ShardOwner : public Actor<ShardOwner> {
   void CheckHead(const ActorPtr& actor, Context& context);
   void ListDeadLetters(const ActorPtr& actor, Context& context);
   void OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context);
+  // A write that changes nothing.
+  WriteKeys Barrier() const;
   void ProbeDisks(Context& context);
   void Measure(const Activation& activation, Context& context);
   void ReportFullActors(Context& context);
 
-  // shard_owner_cycles.cc
-  void SearchCycles(Context& context);
-
-  // shard_owner_status.cc
+  // shard_owner_admin.cc
   actor::v1::Reply ReportActivity(const std::string& name, Context& context) const;
   void AwaitStatusChange(const pb::OwnerCall& call, Reply<actor::v1::Reply> reply, Context& context);
   void SweepWaiters(Context& context);

@@ -8,6 +8,7 @@
 #include "durable/actors/hosts/turn_spans.h"
 #include "durable/actors/owner/shard_owner.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/slots.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/task_runner.h"
@@ -117,6 +118,10 @@ void ShardOwner::ListDeadLetters(const ActorPtr& actor, Context& context) {
 void ShardOwner::OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context) {
   if (shortage_.refusal.ok()) Later("disks", kDiskProbeInterval, &ShardOwner::ProbeDisks, context);
   shortage_ = {refusal, shortage_.total || !adds_data};
+}
+
+WriteKeys ShardOwner::Barrier() const {
+  return OneWrite({.key = TagWithin(env_.router.map().RangeOf(shard_)) + "barrier", .kind = SystemKind::kActor});
 }
 
 // The shortage ends in two steps: first the reserve is back, and then there is space for data.

@@ -1,10 +1,14 @@
-// The owner's part of having hosts run turns.
+// The owner's part of having hosts run turns, and of finding turns that wait for each other in a cycle of asks (see
+// cycle_probes.h).
 #include <algorithm>
 #include <utility>
 
 #include "cluster/app/virtual_calls.h"
+#include "durable/actors/activation/cycle_probes.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/owner/shard_owner.h"
+#include "durable/actors/owner/virtual_router.h"
+#include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 
 namespace troupe::durable {
@@ -68,6 +72,39 @@ void ShardOwner::OnTurns(OwnedActor& actor, absl::StatusOr<pb::TurnResults>&& re
   const std::shared_ptr<const pb::HostId> before = actor.activation.instance().host;
   actor.activation.OnTurns(std::move(results), TimeOf(context));
   if (actor.activation.instance().host != before) env_.hosts.DropInstance(actor.name(), before.get());
+}
+
+void ShardOwner::SearchCycles(Context& context) {
+  std::erase_if(newly_asked_, [&](const std::string& name) {
+    const auto found = table_.busy().find(name);
+    if (found == table_.busy().end()) return true;
+    Activation& actor = found->second->activation;
+    StartedSearches started = StartCycleSearches(name, actor.NestedAsks(), actor.running_ask(), context.Now());
+    for (pb::CycleProbe& probe : started.probes) env_.calls.Probe(std::move(probe));
+    return !started.needs_tick;
+  });
+}
+
+void ShardOwner::Handle(pb::CycleProbe probe, Context& context) {
+  const auto found = table_.busy().find(probe.actor());
+  if (found == table_.busy().end() || !found->second->activation.has_turns_at_host()) return;
+  const ActorPtr actor = found->second;
+  if (probe.delayed()) return actor->activation.OnAskDelayed();
+  pb::HostQuery query;
+  query.set_actor(probe.actor());
+  query.set_progress(true);
+  const bool in_doubt = std::ranges::any_of(actor->activation.NestedAsks(), &WaitingCall::at_host);
+  context.Then(in_doubt ? env_.hosts.QueryNode(actor->target.node, query, kDefaultTimeout)
+                        : ResolvedFuture<pb::HostReport>(pb::HostReport()),
+               [=, this, probe = std::move(probe)](const Outcome<pb::HostReport>& report) mutable {
+                 if (report.ok() && !report->owner_is_behind()) {
+                   for (auto& next : FollowCycleProbe(probe, actor->activation.NestedAsks()))
+                     env_.calls.Probe(std::move(next));
+                 } else if (probe.retries() < kMaxProbeRetries) {
+                   probe.set_retries(probe.retries() + 1);
+                   context.After(kCycleTickInterval, std::move(probe));
+                 }
+               });
 }
 
 }  // namespace troupe::durable

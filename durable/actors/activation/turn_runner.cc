@@ -15,6 +15,7 @@
 namespace troupe::durable {
 namespace {
 
+// At this size, OwnerIdentity::crashes is cleared, which bounds its memory.
 constexpr size_t kMaxCountedCrashes = 65536;
 // A batch that has this much takes no further turn.
 constexpr size_t kFullTurnBatchBytes = 256 << 10;
@@ -34,7 +35,7 @@ pb::TurnBatch::Turn TurnOfQueued(const pb::QueuedMessage& message, uint32_t atte
   return turn;
 }
 
-// The same for all attempts of an ask.
+// Returns an ID that all attempts of an ask share, or nothing if the call has no idempotency key and no request ID.
 std::optional<AskId> StableIdOf(const actor::v1::Call& call) {
   if (const std::string& key = call.idempotency_key(); !key.empty()) {
     const XXH128_hash_t hash = XXH3_128bits(key.data(), key.size());
@@ -45,14 +46,17 @@ std::optional<AskId> StableIdOf(const actor::v1::Call& call) {
   return AskId(XXH3_64bits(client.data(), client.size()), call.request_id().sequence());
 }
 
-// Two actors may use the same idempotency key.
+// The key includes the actor's name, because two actors may get the same idempotency key.
 AskId CrashKeyOf(const actor::v1::Call& call) {
   const AskId id = StableIdOf(call).value_or(AskId());
   return {XXH3_64bits_withSeed(call.actor().data(), call.actor().size(), id.first), id.second};
 }
 
 void AddAskTurn(pb::TurnBatch& batch, WaitingCall& waiting, OwnerIdentity& owner) {
-  if (!std::exchange(waiting.at_host, true)) waiting.number = ++owner.last_number;
+  if (!waiting.at_host) {
+    waiting.at_host = true;
+    waiting.number = ++owner.last_number;
+  }
   ++waiting.possible_starts;
   const pb::OwnerCall& ask = waiting.call;
   // Only an actor that is not durable gets asks without an ID, and those never run twice.
@@ -77,13 +81,24 @@ bool PrecedesHandlers(const absl::Status& host_error) {
   return details.delivery() == CallError::NOT_DELIVERED && details.reason() != CallError::HOST_UNAVAILABLE;
 }
 
-int ClosenessOf(const pb::TurnResults& refusal) {
+// How close a host that has refused a turn came to running it, in ascending order. The error of the closest host
+// explains best why the turn cannot run.
+enum class Closeness : uint8_t {
+  kNoRefusal,
+  kCannotLoadState,
+  kLacksHandler,
+  kCannotDecodeArgument,
+  kOtherError,
+  kHasAbandonedRun,  // The host can run the turn as soon as that run has ended.
+};
+
+Closeness ClosenessOf(const pb::TurnResults& refusal) {
   const CallError::Reason reason = refusal.refusal().failure().error().reason();
-  if (!refusal.has_refusal()) return 0;
-  if (refusal.has_abandoned_run()) return 5;
-  if (reason == CallError::SUSPENDED) return 1;
-  if (reason == CallError::UNKNOWN_MESSAGE) return 2;
-  return refusal.undecodable() ? 3 : 4;
+  if (!refusal.has_refusal()) return Closeness::kNoRefusal;
+  if (refusal.has_abandoned_run()) return Closeness::kHasAbandonedRun;
+  if (reason == CallError::SUSPENDED) return Closeness::kCannotLoadState;
+  if (reason == CallError::UNKNOWN_MESSAGE) return Closeness::kLacksHandler;
+  return refusal.undecodable() ? Closeness::kCannotDecodeArgument : Closeness::kOtherError;
 }
 
 }  // namespace
@@ -102,40 +117,24 @@ pb::TurnBatch BatchOfDirectCall(WaitingCall& call, OwnerIdentity& owner, int64_t
 }
 
 void TurnRunner::AdoptDirectCall() {
-  batch_.turns.push_back({false, calls_.asks().front().number});
+  CHECK(idle()) << "only a new activation adopts a direct call";
+  batch_.turns.push_back({.queued = false, .number = calls_.asks().front().number});
   batch_.sent_turns = 1;
   batch_.priority = kAskPriority;
   phase_ = Phase::kAtHost;
 }
 
 std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now, bool checks_state) {
+  // ApplyResults stays in kApplying after the last result only if the host has further results.
   const bool resumes = phase_ == Phase::kApplying && applied_ == results_.results_size();
   if (!resumes && !idle() && phase_ != Phase::kForming) return std::nullopt;
-  checks_state |= phase_ == Phase::kForming && batch_.purpose == Batch::Purpose::kStateCheck;
   pb::TurnBatch wire;
   if (resumes) {
     *wire.mutable_resume() = results_.unfinished();
     wire.set_withdraw(IsOutdated());
     batch_.withdrawn = false;
-  } else {
-    Batch batch;
-    if (inbox_.empty()) backoff_.Reset();
-    if (!rows_.Advance()) return std::nullopt;
-    if (!needs_commit_ || effects_.committed()) SelectTurns(batch, wire, now);
-    if (batch.turns.empty() && inbox_.empty() && checks_state && record_.head().has_suspension()) {
-      batch.purpose = Batch::Purpose::kStateCheck;
-      wire.set_suspended_ms(record_.head().suspension().since_ms());
-      instance_.state = 0;
-    }
-    if (batch.turns.empty() && batch.purpose == Batch::Purpose::kTurns) {
-      if (record_.commits().idle()) phase_ = Phase::kIdle;
-      if (calls_.empty() && inbox_.empty()) rows_.Need({});
-      if (idle()) refusals_ = nullptr;
-      return std::nullopt;
-    }
-    batch.sent_turns = batch.turns.size();
-    batch_ = std::move(batch);
-    Describe(wire, now);
+  } else if (!FormBatch(wire, now, checks_state)) {
+    return std::nullopt;
   }
   wire.set_actor(record_.name());
   wire.set_owner(owner_.token);
@@ -144,8 +143,39 @@ std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now, bool ch
   return wire;
 }
 
+bool TurnRunner::FormBatch(pb::TurnBatch& wire, const ActorTime& now, bool checks_state) {
+  // A state check that one host has refused goes on to the next host.
+  if (phase_ == Phase::kForming && batch_.purpose == Batch::Purpose::kStateCheck) checks_state = true;
+  if (inbox_.empty()) backoff_.Reset();
+  if (!rows_.Advance()) return false;
+
+  Batch batch;
+  if (!needs_commit_ || effects_.committed()) SelectTurns(batch, wire, now);
+  if (batch.turns.empty() && inbox_.empty() && checks_state && record_.head().has_suspension()) {
+    batch.purpose = Batch::Purpose::kStateCheck;
+    wire.set_suspended_ms(record_.head().suspension().since_ms());
+    instance_.state = 0;  // This makes the host load the stored state, which is what is to be checked.
+  }
+  if (batch.turns.empty() && batch.purpose == Batch::Purpose::kTurns) {
+    // The next turn may only be waiting for a commit, as a suspect does while its start is counted. Leaving kForming
+    // before that commit would lose the reserved place and the refusals.
+    if (record_.commits().idle()) phase_ = Phase::kIdle;
+    if (calls_.empty() && inbox_.empty()) rows_.Need({});
+    if (idle()) refusals_ = nullptr;
+    return false;
+  }
+
+  batch.sent_turns = batch.turns.size();
+  batch_ = std::move(batch);
+  DescribeScheduling(wire, now);
+  if (durable_) DescribeState(wire);
+  return true;
+}
+
 TurnRunner::Turn TurnRunner::FirstTurn() const {
-  if (batch_.purpose == Batch::Purpose::kReservation) return {true, inbox_.queue().front().sequence()};
+  if (batch_.purpose == Batch::Purpose::kReservation) {
+    return {.queued = true, .number = inbox_.queue().front().sequence()};
+  }
   return batch_.turns.empty() ? Turn() : batch_.turns.front();
 }
 
@@ -153,12 +183,14 @@ bool TurnRunner::AwaitsAbandonedRun(Turn turn) const {
   return refusals_ != nullptr && refusals_->turn == turn && refusals_->awaits_abandoned_run;
 }
 
-void TurnRunner::Describe(pb::TurnBatch& wire, const ActorTime& now) {
+void TurnRunner::DescribeScheduling(pb::TurnBatch& wire, const ActorTime& now) {
+  // A host that has refused one turn may well be able to run another.
   if (refusals_ != nullptr && refusals_->turn != FirstTurn()) refusals_ = nullptr;
   if (refusals_ != nullptr) *wire.mutable_refused_by() = refusals_->hosts;
   wire.set_awaits_abandoned_run(AwaitsAbandonedRun(FirstTurn()));
   if (has_place()) *wire.mutable_place() = results_.place();
   if (instance_.host != nullptr) *wire.mutable_last_host() = *instance_.host;
+  // All waiting asks count, also those that are not in this batch, because they cannot run before it has ended.
   if (const pb::OwnerCall* ask = calls_.DeepestAsk()) {
     wire.set_awaited(true);
     *wire.mutable_callers() = ask->callers();
@@ -169,15 +201,19 @@ void TurnRunner::Describe(pb::TurnBatch& wire, const ActorTime& now) {
   wire.set_movable(true);
   wire.set_committed(effects_.committed());
   wire.set_time_ms(now.wall_ms);
-  if (!durable_) return;
+}
 
+void TurnRunner::DescribeState(pb::TurnBatch& wire) {
   const pb::ActorHead& head = record_.head();
   wire.set_rows_allowed(owner_.settings.cluster_version >= kDataRowsVersion);
   rows_.MoveInto(wire);
-  // Asking for rows has cost it its place, and would again after each new reservation.
+  // A batch with `start_counted` is withdrawn if it has to wait for a place. But this turn has lost its reserved place
+  // by asking for rows, and would lose each new reservation in the same way, so it must be allowed to wait.
   if (wire.has_rows()) wire.clear_start_counted();
   wire.set_version(record_.commits().version());
   wire.set_schema_version(head.state().version());
+  // A host needs the state unless its instance has it already. So the state is sent if no instance has it, and if the
+  // batch may go to another host than the last one.
   const bool may_move =
       wire.last_host().worker() != 0 && (wire.has_place() || head.state().protobuf().size() <= kSmallStateBytes);
   if (instance_.state == 0 || may_move || refusals_ != nullptr || wire.start_counted()) {
@@ -187,42 +223,56 @@ void TurnRunner::Describe(pb::TurnBatch& wire, const ActorTime& now) {
     load.set_deleted(head.journal().deleted());
     load.mutable_events()->Add(effects_.events().begin(), effects_.events().end());
   }
-  batch_.state_before = std::exchange(instance_.state, ++owner_.last_number);
+  batch_.state_before = instance_.state;
+  instance_.state = ++owner_.last_number;
   wire.set_state_before(batch_.state_before);
   wire.set_state_after(instance_.state);
 }
 
 bool TurnRunner::IsOutdated() const {
+  // An ask that has arrived since would give the batch a higher priority, and so an earlier place.
   const pb::OwnerCall* const ask = calls_.DeepestAsk();
   if (ask != nullptr && kAskPriority + static_cast<uint32_t>(ask->callers_size()) > batch_.priority) return true;
-  return batch_.inbox_is_first() ? batch_.crashes > inbox_.crashes() : calls_.asks().front().abandoned();
+  // A suspect whose crash has been forgiven since needs less isolation than the batch asks for.
+  if (batch_.inbox_is_first()) return batch_.crashes > inbox_.crashes();
+  return calls_.asks().front().abandoned();
 }
 
 bool TurnRunner::TakeWithdrawal() {
   if (phase_ != Phase::kAtHost || batch_.withdrawn || batch_.begun) return false;
-  return batch_.withdrawn = IsOutdated();
+  batch_.withdrawn = IsOutdated();
+  return batch_.withdrawn;
 }
 
+// Merges the inbox and the asks in the order of their arrival.
 void TurnRunner::SelectTurns(Batch& batch, pb::TurnBatch& wire, const ActorTime& now) {
   const auto& queued = inbox_.queue().items();
   auto item = queued.begin();
   auto ask = calls_.asks().begin();
   const bool inbox_waits = inbox_.paused(now) || backoff_.waiting(now);
-  // An ask passes an inbox that waits after a failure. It follows one that waits for a host.
+  // Asks pass an inbox whose first message has failed and waits for its retry, or one bad message would block all
+  // callers. They stay behind an inbox that only waits for a host.
   const bool inbox_open = !effects_.inbox_postponed() && !(inbox_waits && inbox_.failing());
-  for (size_t bytes = 0; batch.turns.size() < max_turns_ && bytes < kFullTurnBatchBytes && !record_.commits().full();) {
+  size_t bytes = 0;
+  while (batch.turns.size() < max_turns_ && bytes < kFullTurnBatchBytes && !record_.commits().full()) {
     const bool has_ask = ask != calls_.asks().end();
     const bool inbox_is_next = item != queued.end() && inbox_open && (!has_ask || item->first <= ask->after_inbox);
+    // An inbox that waits tries again early only for the sake of an ask behind it.
     if (!has_ask && (!inbox_is_next || inbox_waits)) return;
     if (has_ask && ask->abandoned()) {
       ask = calls_.Fail(ask, absl::CancelledError());
     } else if (inbox_is_next && !backoff_.may_retry_early(now)) {
+      // The ask must not pass the message, and no host can be tried for that message now.
       ask = calls_.Fail(ask, backoff_.hostless() ? NoLiveHostError(record_.name()) : host_error_);
     } else if (inbox_is_next) {
       bytes += item->second.bytes;
-      if (!SelectQueued((item++)->second, batch, wire, now)) return;
+      // SelectQueued may remove the message from the inbox, so the iterator moves on first.
+      const MessageQueue::Item& next = item->second;
+      ++item;
+      if (!SelectQueued(next, batch, wire, now)) return;
     } else if (inbox_open && ask->after_inbox >= inbox_.overflow().first()) {
-      return;  // for the next page
+      // Messages that arrived before the ask are still on disk, so the ask waits until their page is loaded.
+      return;
     } else {
       bytes += ask->bytes;
       if (!SelectAsk(ask, batch, wire, now)) return;
@@ -231,33 +281,49 @@ void TurnRunner::SelectTurns(Batch& batch, pb::TurnBatch& wire, const ActorTime&
 }
 
 bool TurnRunner::SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::TurnBatch& wire, const ActorTime& now) {
+  // If the message ran before its row is committed, a failed commit could drop it after its handler had started.
   if (!record_.commits().IsCommitted(item.batch)) return false;
   if (!item.message.error().empty()) {
+    // Its sender has marked it as invalid. Only the first message can be given up, so it waits for the earlier turns.
     if (batch.turns.empty()) inbox_.GiveUpInvalid(now);
     return false;
   }
-  const bool suspect = inbox_.IsSuspect(item.message.sequence());
-  batch.only_waits = batch.turns.empty() && AwaitsAbandonedRun({true, item.message.sequence()});
-  if (suspect && !batch.only_waits) {
-    if (!batch.turns.empty() || inbox_.GiveUpSuspect(now)) return false;
-    batch.crashes = inbox_.crashes();
-    if (!has_place() && !inbox_.start_counted()) {
-      batch.purpose = Batch::Purpose::kReservation;
-      wire.add_required_messages(item.message.call().message());
-      wire.set_suspect(MessageIdOf(record_.name(), TurnOfQueued(item.message, /*attempt=*/0)));
-      return false;
-    }
-    if (!inbox_.CountStart()) return false;
-    wire.set_start_counted(true);
-  }
+  const Turn selected{.queued = true, .number = item.message.sequence()};
+  const bool suspect = inbox_.IsSuspect(selected.number);
+  batch.only_waits = batch.turns.empty() && AwaitsAbandonedRun(selected);
+  // A batch that only waits starts no handler, so it must not use up one of the suspect's starts.
+  if (suspect && !batch.only_waits && !PrepareSuspect(item.message, batch, wire, now)) return false;
+
   pb::TurnBatch::Turn& turn = *wire.add_turns();
-  turn = TurnOfQueued(item.message, inbox_.NextAttempt(item.message.sequence()));
+  turn = TurnOfQueued(item.message, inbox_.NextAttempt(selected.number));
   if (turn.sequence() == inbox_.queue().front().sequence()) turn.set_booking(inbox_.queue().status().booking());
-  batch.turns.push_back({true, item.message.sequence()});
+  batch.turns.push_back(selected);
   return !suspect && !batch.only_waits;
 }
 
+// A suspect starts in three steps: it reserves a place, counts its start, and runs once that count is committed.
+bool TurnRunner::PrepareSuspect(const pb::QueuedMessage& message, Batch& batch, pb::TurnBatch& wire,
+                                const ActorTime& now) {
+  // A suspect has a batch of its own, so that another crash cannot be blamed on the actor's other turns.
+  if (!batch.turns.empty()) return false;
+  if (inbox_.GiveUpSuspect(now)) return false;
+  batch.crashes = inbox_.crashes();
+  // The place comes first. If the suspect waited for a place with its start counted, the loss of its owner during that
+  // wait would count as a crash.
+  if (!has_place() && !inbox_.start_counted()) {
+    batch.purpose = Batch::Purpose::kReservation;
+    wire.add_required_messages(message.call().message());
+    wire.set_suspect(MessageIdOf(record_.name(), TurnOfQueued(message, /*attempt=*/0)));
+    return false;
+  }
+  // The handler may crash this very process, and a count that is not committed would be lost with it.
+  if (!inbox_.CountStart()) return false;
+  wire.set_start_counted(true);
+  return true;
+}
+
 bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::TurnBatch& wire, const ActorTime& now) {
+  // A retry of an ask that has had its turn gets the stored result, and must not run again.
   ReceiptSearch receipt = durable_ ? FindReceipt(record_, ask->call, now) : ReceiptSearch();
   if (receipt.waits) return false;
   if (receipt.result.has_value()) {
@@ -265,6 +331,7 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::
     ask = calls_.Finish(ask, *std::move(receipt.result));
     return true;
   }
+  // An ask that has crashed a host is a suspect, and has a batch of its own.
   if (!now.IsWaitingFor(owner_.crashes_expire_ms)) owner_.crashes.clear();
   const auto crashes =
       owner_.crashes.empty() ? owner_.crashes.end() : owner_.crashes.find(CrashKeyOf(ask->call.call()));
@@ -272,7 +339,8 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::
   if (suspect && !batch.turns.empty()) return false;
   if (suspect) batch.crashes = crashes->second;
   AddAskTurn(wire, *ask, owner_);
-  batch.turns.push_back({false, (ask++)->number});
+  batch.turns.push_back({.queued = false, .number = ask->number});
+  ++ask;
   return !suspect;
 }
 
@@ -284,26 +352,17 @@ void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults>&& results, const Acto
     results = CrashError("the host of " + record_.name() + " has reported too many turns");
   }
   if (!results.ok()) {
+    // An ask may be reported as not delivered only if it is certain that its handler has never started.
     if (!batch_.begun && PrecedesHandlers(results.status())) DiscountStartsAfter(0);
     return OnHostFailed(results.status(), now);
   }
   results_ = *std::move(results);
   applied_ = 0;
   if (results_.withdrawn() || results_.has_refused_by() || results_.no_host_left() || results_.needs_load()) {
-    DiscountStartsAfter(0);
-    instance_.state = results_.needs_load() ? 0 : batch_.state_before;
-    rows_.Need({});
-    if (results_.no_host_left()) return OnNoHostLeft(now);
-    phase_ = Phase::kForming;
-    if (results_.withdrawn() && !results_.has_place()) inbox_.UncountStart();
-    if (refusals_ != nullptr && refusals_->awaits_abandoned_run) refusals_ = nullptr;
-    if (!results_.has_refused_by()) return;
-    if (refusals_ == nullptr) refusals_ = std::make_unique<Refusals>(Refusals{.turn = FirstTurn()});
-    *refusals_->hosts.Add() = results_.refused_by();
-    if (ClosenessOf(results_) > ClosenessOf(refusals_->closest)) refusals_->closest = results_;
-    return;
+    return OnNothingRan(now);
   }
   if (results_.has_started_turns()) DiscountStartsAfter(results_.started_turns());
+  // A heartbeat without results does not show yet that the host can run the batch.
   if (!results_.has_unfinished() || !results_.results().empty()) OnAccepted();
   batch_.begun = !results_.waiting();
   needs_commit_ = results_.needs_commit();
@@ -311,7 +370,24 @@ void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults>&& results, const Acto
   phase_ = Phase::kApplying;
 }
 
+void TurnRunner::OnNothingRan(const ActorTime& now) {
+  DiscountStartsAfter(0);
+  instance_.state = results_.needs_load() ? 0 : batch_.state_before;
+  rows_.Need({});
+  if (results_.no_host_left()) return OnNoHostLeft(now);
+  phase_ = Phase::kForming;
+  // A suspect that has lost its place must wait for another, and must not do so with its start counted.
+  if (results_.withdrawn() && !results_.has_place()) inbox_.UncountStart();
+  // The batch that waited for an abandoned run has ended. Without this, the next batch would only wait again.
+  if (refusals_ != nullptr && refusals_->awaits_abandoned_run) refusals_ = nullptr;
+  if (!results_.has_refused_by()) return;
+  if (refusals_ == nullptr) refusals_ = std::make_unique<Refusals>(Refusals{.turn = FirstTurn()});
+  *refusals_->hosts.Add() = results_.refused_by();
+  if (ClosenessOf(results_) > ClosenessOf(refusals_->closest)) refusals_->closest = results_;
+}
+
 void TurnRunner::DiscountStartsAfter(size_t started_turns) {
+  // The host counts from the start of the batch, which includes the turns whose results are applied already.
   size_t position = batch_.sent_turns - batch_.turns.size();
   auto ask = calls_.asks().begin();
   for (const Turn& turn : batch_.turns) {
@@ -324,50 +400,71 @@ void TurnRunner::DiscountStartsAfter(size_t started_turns) {
 
 void TurnRunner::OnAccepted() {
   instance_.idle_timeout_ms = results_.idle_timeout_ms();
+  // The pointer must change only with the host, because ShardOwner then drops the instance at the previous host.
   const pb::HostId& known = instance_.host == nullptr ? pb::HostId::default_instance() : *instance_.host;
   if (known.node() != results_.host().node() || known.worker() != results_.host().worker()) {
     instance_.host = std::make_shared<pb::HostId>(results_.host());
   }
+  // A reservation has run no turn, so it shows nothing about the refusals, the suspension or the backoff.
   if (batch_.purpose == Batch::Purpose::kReservation) return;
   refusals_ = nullptr;
   if (batch_.turns.empty() || !results_.results().empty()) record_.ClearSuspension();
   if (batch_.inbox_is_first()) backoff_.Reset();
 }
 
+// Every host has refused the batch, or there is no host. The closest refusal decides what follows.
 void TurnRunner::OnNoHostLeft(const ActorTime& now) {
   if (refusals_ != nullptr && refusals_->closest.has_abandoned_run() && !refusals_->awaits_abandoned_run) {
-    // The next batch goes back to that node.
-    HostIds& hosts = refusals_->hosts;
-    const auto is_there = [&](const pb::HostId& host) { return host.node() == refusals_->closest.refused_by().node(); };
-    hosts.erase(std::remove_if(hosts.begin(), hosts.end(), is_there), hosts.end());
-    refusals_->awaits_abandoned_run = true;
-    inbox_.UncountStart();
-    phase_ = Phase::kForming;
-    return;
+    return AwaitAbandonedRun();
   }
   const std::unique_ptr<Refusals> refusals = std::move(refusals_);
-  if (batch_.purpose == Batch::Purpose::kStateCheck) return;
+  if (batch_.purpose == Batch::Purpose::kStateCheck) return;  // The actor stays suspended, and no turn has failed.
   absl::Status error = refusals == nullptr ? absl::OkStatus() : ResultOfOutcome(refusals->closest.refusal()).status();
-  if (error.ok()) return OnHostFailed(NoLiveHostError(record_.name()), now);
-  if (refusals->closest.undecodable() && !batch_.turns.empty()) {
-    ++record_.stats().turns;
-    ++record_.stats().failed_turns;
-    pb::TurnResult& turn = *results_.add_results() = FailedTurn(error);  // with the default retry policy
-    turn.set_undecodable(true);
-    phase_ = Phase::kApplying;
-    return;
-  }
+  if (error.ok()) return OnHostFailed(NoLiveHostError(record_.name()), now);  // No host has given a reason.
+  if (refusals->closest.undecodable() && !batch_.turns.empty()) return FailUndecodableTurn(error);
   const CallError::Reason reason = ErrorOfCall(error).reason();
-  if (reason == CallError::SUSPENDED) {
-    ++record_.stats().suspensions;
-    if (durable_ && owner_.settings.cluster_version >= kActorOperationsVersion) record_.MarkSuspended(error, now);
-    // This has the head checked, since a restore may have replaced the state.
-    if (durable_ && batch_.inbox_is_first()) record_.commits().ReplyAfterCommit({.result = error});
-  }
-  if (reason != CallError::UNKNOWN_MESSAGE) return OnHostFailed(error, now);
+  if (reason == CallError::UNKNOWN_MESSAGE) return OnNoHandler(std::move(error), now);
+  if (reason == CallError::SUSPENDED) OnSuspended(error, now);
+  OnHostFailed(error, now);
+}
+
+// Sends the next batch back to the node that has the abandoned run, where it waits for that run to end.
+void TurnRunner::AwaitAbandonedRun() {
+  HostIds& hosts = refusals_->hosts;
+  const auto is_there = [&](const pb::HostId& host) { return host.node() == refusals_->closest.refused_by().node(); };
+  hosts.erase(std::remove_if(hosts.begin(), hosts.end(), is_there), hosts.end());
+  refusals_->awaits_abandoned_run = true;
+  inbox_.UncountStart();  // Waiting starts no handler.
+  phase_ = Phase::kForming;
+}
+
+// No host can decode the first turn's argument, so the refusal becomes that turn's result.
+void TurnRunner::FailUndecodableTurn(const absl::Status& error) {
+  ++record_.stats().turns;
+  ++record_.stats().failed_turns;
+  pb::TurnResult& turn = *results_.add_results();
+  turn = FailedTurn(error);  // It names no retry policy, so the default applies.
+  turn.set_undecodable(true);
+  phase_ = Phase::kApplying;
+}
+
+// No host can load the actor's state.
+void TurnRunner::OnSuspended(const absl::Status& error, const ActorTime& now) {
+  ++record_.stats().suspensions;
+  if (!durable_) return;
+  if (owner_.settings.cluster_version >= kActorOperationsVersion) record_.MarkSuspended(error, now);
+  // Nobody awaits this reply. It has the head checked, since a restore may have replaced the state meanwhile.
+  if (batch_.inbox_is_first()) record_.commits().ReplyAfterCommit({.result = error});
+}
+
+// No host has the first turn's handler. An ask fails at once, but a queued message may wait for a newer host.
+void TurnRunner::OnNoHandler(absl::Status&& error, const ActorTime& now) {
   if (!batch_.inbox_is_first()) {
     calls_.Fail(calls_.asks().begin(), error);
-  } else if (inbox_.OnNoHandler(error, backoff_.failed_for(now), now)) {
+    return;
+  }
+  const bool keeps_waiting = inbox_.OnNoHandler(error, backoff_.failed_for(now), now);
+  if (keeps_waiting) {
     host_error_ = std::move(error);
     backoff_.OnFailure(now);
   } else {
@@ -380,17 +477,19 @@ void TurnRunner::OnHostFailed(const absl::Status& error, const ActorTime& now) {
   refusals_ = nullptr;
   rows_.Need({});
   instance_.state = 0;
-  // Another host than the last one may have run turns.
+  // Another host than the last one may have run turns, so no instance is known to be valid. An empty ID says so.
   if (may_have_run && !durable_) instance_.host = std::make_shared<pb::HostId>();
   if (batch_.purpose == Batch::Purpose::kStateCheck) return;
-  // The caller's router retries this one.
+  // This error is for the asks that have had no effect, so it must be one that the caller's router retries.
   host_error_ = may_have_run ? Undelivered(CallError::HOST_UNAVAILABLE, CauseOf(error)) : error;
   uint64_t last_queued = 0;
   for (const Turn& turn : batch_.turns) {
-    if (turn.queued) last_queued = turn.number;
-    if (turn.queued || !may_have_run) continue;
-    // A durable turn has had no effect until it commits.
-    calls_.Fail(calls_.asks().begin(), durable_ ? CountCrash(calls_.asks().front().call, error, now) : error);
+    if (turn.queued) {
+      last_queued = turn.number;
+    } else if (may_have_run) {
+      // A durable turn has had no effect until it commits, so its ask may be retried. Any other ask must not run twice.
+      calls_.Fail(calls_.asks().begin(), durable_ ? CountCrash(calls_.asks().front().call, error, now) : error);
+    }
   }
   while (!calls_.asks().empty()) calls_.Fail(calls_.asks().begin(), host_error_);
   inbox_.OnHostFailed(error, last_queued);
@@ -402,6 +501,7 @@ absl::Status TurnRunner::CountCrash(const pb::OwnerCall& ask, const absl::Status
   if (owner_.crashes.size() >= kMaxCountedCrashes) owner_.crashes.clear();
   const AskId key = CrashKeyOf(ask.call());
   if (++owner_.crashes[key] < kMaxTurnAttempts) return host_error_;
+  // The router does not retry this error. Otherwise the ask could crash one host after another until its deadline.
   owner_.crashes.erase(key);
   const std::string text =
       absl::StrCat("its handler was started ", kMaxTurnAttempts, " times, and never finished: ", CauseOf(error));
@@ -409,7 +509,8 @@ absl::Status TurnRunner::CountCrash(const pb::OwnerCall& ask, const absl::Status
 }
 
 std::optional<CallResult> TurnRunner::Skip(uint64_t sequence, const ActorTime& now) {
-  // What the host then says would be taken to be about the next message. The caller's router retries this error.
+  // If the message were skipped now, the host's reply would be taken to be about the next message. The caller's router
+  // retries this error.
   if (has_batch() && batch_.inbox_is_first()) {
     return Undelivered(CallError::HOST_UNAVAILABLE,
                        absl::StrCat("a host is at work on the first message of ", record_.name()));
@@ -421,7 +522,10 @@ std::optional<CallResult> TurnRunner::Skip(uint64_t sequence, const ActorTime& n
 }
 
 void TurnRunner::Reset() {
-  phase_ = phase_ == Phase::kAtHost || phase_ == Phase::kCancelled ? Phase::kCancelled : Phase::kIdle;
+  // The reply to an outstanding request must arrive before the next batch leaves, or it would be taken for the reply to
+  // that batch.
+  const bool awaits_reply = phase_ == Phase::kAtHost || phase_ == Phase::kCancelled;
+  phase_ = awaits_reply ? Phase::kCancelled : Phase::kIdle;
   results_ = {};
   rows_.Need({});
   refusals_ = nullptr;
@@ -437,22 +541,33 @@ void TurnRunner::ApplyResults(const ActorTime& now) {
     MakeSpaceForReminders(record_, inbox_, result, now);
     if (effects_.MustWait(result, turn.queued)) return;
     batch_.turns.erase(batch_.turns.begin());
+    // An ask whose turn has finished is no longer a suspect.
     if (!turn.queued && !owner_.crashes.empty()) owner_.crashes.erase(CrashKeyOf(calls_.asks().front().call.call()));
-    if (turn.queued ? effects_.ApplyQueued(turn.number, result, now) : effects_.ApplyAsk(result, now)) continue;
-    // The remaining turns have seen the wrong state, and will run again.
+    const bool instance_is_valid =
+        turn.queued ? effects_.ApplyQueued(turn.number, result, now) : effects_.ApplyAsk(result, now);
+    if (instance_is_valid) continue;
+    // The remaining turns have seen the wrong state, and will run again. Clearing their results ends the loop.
     instance_.state = 0;
     max_turns_ = 1;
     results_.Clear();
   }
-  if (results_.has_unfinished()) return;
+  if (results_.has_unfinished()) return;  // NextBatch asks the host for the further results.
   rows_.Need({results_.needed_rows().begin(), results_.needed_rows().end()});
-  phase_ = batch_.purpose == Batch::Purpose::kReservation ? Phase::kForming : Phase::kIdle;
-  if (phase_ == Phase::kForming) results_.mutable_place();  // a host of release 0.4 names none
-  if (idle()) results_ = {};
+  if (batch_.purpose == Batch::Purpose::kReservation) {
+    phase_ = Phase::kForming;
+    // A host of release 0.4 names no place. Without an empty one, the suspect would reserve a place again and again.
+    results_.mutable_place();
+  } else {
+    phase_ = Phase::kIdle;
+    results_ = {};
+  }
 }
 
 void TurnRunner::CheckInvariants() const {
+  CHECK(max_turns_ >= 1 && max_turns_ <= kMaxTurnsInBatch) << "a batch always has space for one turn";
   if (!has_batch()) return;
+  CHECK_LE(batch_.turns.size(), batch_.sent_turns) << "a batch gains no turn after it was sent";
+  CHECK(batch_.purpose == Batch::Purpose::kTurns || batch_.turns.empty()) << "reservations and checks run no turn";
   CHECK_LE(batch_.turns.size(), batch_.crashes == 0 ? kMaxTurnsInBatch : 1) << "a suspect runs by itself";
   CHECK(batch_.purpose != Batch::Purpose::kReservation || !inbox_.start_counted())
       << "waiting for a reservation must not count as a start";

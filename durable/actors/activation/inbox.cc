@@ -23,10 +23,15 @@ constexpr Duration kDeadLettersFullPause = absl::Seconds(30);
 // A turn that sends to an unknown type is given up after ten minutes, unless its retry policy lasts longer.
 constexpr Duration kStallPause = absl::Seconds(1);
 constexpr uint32_t kMaxStalls = 600;
+// After this many deferrals, a failure under load counts as an attempt again, so that the retries end.
+constexpr uint32_t kMaxLoadDeferrals = kMaxStalls;
 // The pause after a delayed ask grows to about a minute, which lets its target catch up.
 constexpr uint32_t kMaxLoadDoublings = 6;
-// Fewer are usual while an application starts, or in a burst of messages.
+// An inbox is reported as blocked after this many stalls. Fewer are usual while an application starts, or in a burst of
+// messages.
 constexpr uint32_t kStallsOfBlockedInbox = 3;
+// New reminders may be refused once an inbox holds this multiple of its limits in memory.
+constexpr size_t kTickLimitFactor = 2;
 
 // Whether the handler has decided, or the message or its turn is invalid, so that another attempt is pointless.
 bool IsFinalError(const absl::Status& error) {
@@ -39,7 +44,7 @@ uint64_t JitterSource(const std::string& actor, uint32_t attempt) {
   return XXH3_64bits_withSeed(actor.data(), actor.size(), attempt);
 }
 
-// With jitter, or actors that have failed together would return together.
+// The pause varies from 50% to 150% of its nominal length, or actors that have failed together would return together.
 Duration LoadBackoff(const std::string& actor, uint32_t deferrals) {
   const auto percent = static_cast<int>(50 + JitterSource(actor, deferrals) % 100);
   return kStallPause * (1 << std::min(deferrals, kMaxLoadDoublings)) * percent / 100;
@@ -59,6 +64,7 @@ absl::Status DamagedRow(const std::string& actor, const char* what) {
 void Inbox::Load(std::vector<pb::QueuedMessage> messages, bool in_process) {
   suspect_through_ = record_.head().last_suspect();
   if (in_process) {
+    // A crash of the last owner could record no suspects, so every message that one batch could have held is one.
     const uint64_t last = messages.size() >= kMaxTurnsInBatch ? messages[kMaxTurnsInBatch - 1].sequence()
                                                               : overflow_.first() + kMaxTurnsInBatch;
     suspect_through_ = std::max(suspect_through_, std::min(last, queue_.status().last()));
@@ -76,8 +82,13 @@ bool Inbox::full() const {
 
 void Inbox::Push(pb::QueuedMessage message) {
   record_.AssignId(message, record_.name());
-  const bool overflows = !overflow_.empty() || (queue_.full() && upgraded());
-  overflows ? overflow_.Push(std::move(message)) : queue_.Push(std::move(message));
+  // While the overflow has messages, a new one must follow them even if memory has space, or it would run before them.
+  if (!overflow_.empty() || (queue_.full() && upgraded())) {
+    overflow_.Push(std::move(message));
+  } else {
+    queue_.Push(std::move(message));
+  }
+  // The counts of pending outcomes are trusted only while they name the inbox's last message; see CountsOutcomes.
   if (record_.head().has_outcomes()) record_.mutable_head().mutable_outcomes()->set_inbox_last(queue_.status().last());
 }
 
@@ -98,6 +109,8 @@ std::optional<CallResult> Inbox::Accept(const pb::OwnerCall& call, const ActorTi
     case pb::OwnerCall::DISCARD:
       return ResolveDeadLetter(call, now);
     case pb::OwnerCall::FORGIVE:
+      // The first crash made the message a suspect, and is not among the stored starts. Nor may the start that is now
+      // under way be taken back.
       if (Current().first == call.number() && crashes() > 1) queue_.mutable_status().set_starts(starts() - 1);
       return actor::v1::Reply();
     default:
@@ -112,11 +125,14 @@ absl::Status Inbox::AdmitMessages(uint32_t capacity) {
                                                            queue_.status().size(), " messages: retry later"));
 }
 
+// Actors that send in a cycle would deadlock if a full inbox refused them. So where an inbox can overflow, it refuses
+// deliveries only once it is flooded.
 absl::Status Inbox::AdmitDelivery(const pb::OwnerCall& delivery) {
   if (!upgraded()) return AdmitMessages();
   const bool has_response = std::ranges::any_of(delivery.messages(), &pb::QueuedMessage::response);
-  if (!IsFlooded(record_.head(), record_.settings().queue_limit, has_response))
+  if (!IsFlooded(record_.head(), record_.settings().queue_limit, has_response)) {
     return record_.AdmitChange(/*adds_data=*/true);
+  }
   return Undelivered(CallError::MAILBOX_FULL,
                      absl::StrCat("the inbox of ", record_.name(), " is flooded, with ", queue_.status().size(),
                                   " messages: look for a missing host, or for actors that send without end"));
@@ -126,6 +142,7 @@ std::optional<CallResult> Inbox::AcceptTell(const pb::OwnerCall& tell, const Act
   ReceiptSearch receipt = FindReceipt(record_, tell, now);
   if (receipt.result.has_value()) ++record_.stats().duplicates;
   if (!receipt.is_new()) return std::move(receipt.result);
+  // While this actor's messages overflow another inbox, its clients are refused, which slows the source of the load.
   if (absl::Status calm = outbox_.CheckCongestion(); !calm.ok() && tell.sender().empty()) return calm;
   if (absl::Status space = AdmitMessages(tell.inbox_capacity()); !space.ok()) return space;
   pb::QueuedMessage message;
@@ -138,17 +155,23 @@ std::optional<CallResult> Inbox::AcceptTell(const pb::OwnerCall& tell, const Act
 }
 
 std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, const ActorTime& now) {
+  // The reply names a congested actor, if there is one, so that the sender can refuse its own clients.
   const auto accepted = [this] {
     actor::v1::Reply reply;
     reply.set_json(full() && !overflow_.empty() ? record_.name() : outbox_.congested());
     return reply;
   };
+  // A sender's owner polls with an empty delivery to learn whether the congestion has ended.
   if (delivery.messages().empty()) return accepted();
+  // The mark is the last sequence number accepted from this sender. It is committed with the messages, so a retried
+  // delivery adds none of them twice.
   const std::string key = record_.keys().Mark(delivery.sender());
   const ActorRecord::Row* const row = record_.Fetch(key);
   if (row == nullptr) return std::nullopt;
   pb::ExpiringRow mark;
   if (row->has_value() && !mark.ParseFromString(**row)) return DamagedRow(record_.name(), "a sender's mark");
+  // A lack of space matters only for a new message. A retry of what was accepted before must succeed, or its sender
+  // could not remove those messages from its outbox.
   absl::Status space = AdmitDelivery(delivery);
   for (const pb::QueuedMessage& sent : delivery.messages()) {
     if (sent.sequence() <= mark.mark()) {
@@ -157,19 +180,29 @@ std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, c
     }
     if (!space.ok()) return space;
     mark.set_mark(sent.sequence());
-    const bool is_timed_reply = sent.has_deadline() && !sent.has_tag();
-    if (is_timed_reply && !outbox_.requests().Close(sent.deadline())) continue;
-    pb::QueuedMessage message = sent;
-    if (sent.has_tag()) message.set_request(sent.sequence());
-    message.mutable_call()->clear_actor();
-    message.set_sender(delivery.sender());
-    record_.commits().AddTrace(TraceContextOf(message.call()));
-    const bool is_outcome = sent.response() || sent.request() != 0 || is_timed_reply;
-    is_outcome ? AddOutcome(std::move(message)) : Push(std::move(message));
+    AddDelivered(sent, delivery.sender());
   }
   *mark.mutable_written() = now.Stamp();
   record_.Put(key, mark.SerializeAsString());
   return accepted();
+}
+
+void Inbox::AddDelivered(const pb::QueuedMessage& sent, const std::string& sender) {
+  const bool is_timed_reply = sent.has_deadline() && !sent.has_tag();
+  // A request has exactly one outcome. For a late reply, that is the timeout.
+  if (is_timed_reply && !outbox_.requests().Close(sent.deadline())) return;
+  pb::QueuedMessage message = sent;
+  // Push replaces the sequence number, but the reply must name the request by its number in the sender's outbox.
+  if (sent.has_tag()) message.set_request(sent.sequence());
+  message.mutable_call()->clear_actor();
+  message.set_sender(sender);
+  record_.commits().AddTrace(TraceContextOf(message.call()));
+  const bool is_outcome = sent.response() || sent.request() != 0 || is_timed_reply;
+  if (is_outcome) {
+    AddOutcome(std::move(message));
+  } else {
+    Push(std::move(message));
+  }
 }
 
 std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, const ActorTime& now) {
@@ -180,24 +213,12 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
     return ApplicationFailure(absl::NotFoundError(absl::StrCat(record_.name(), " has no dead letter ", call.number())));
   }
   if (call.kind() == pb::OwnerCall::REPLAY) {
-    if (absl::Status space = AdmitMessages(); !space.ok()) return space;
-    pb::QueuedMessage message;
-    if (!message.ParseFromString(**row)) return DamagedRow(record_.name(), "a dead letter");
-    message.set_replayed(!message.reminder().empty());
-    // The overflow keeps only the latest tick of each reminder.
-    if (message.replayed() && !overflow_.empty()) {
-      return Undelivered(CallError::MAILBOX_FULL,
-                         "the inbox of " + record_.name() + " is too full for a tick: retry later");
-    }
-    message.clear_error();
-    message.clear_failed_ms();
-    message.set_sent_ms(now.wall_ms);
-    if (upgraded() && message.id().empty()) message.set_id(absl::StrCat(record_.name(), "#", message.sequence()));
-    Push(std::move(message));
+    if (absl::Status replayed = Replay(**row, now); !replayed.ok()) return replayed;
   }
   record_.Delete(key);
   const bool were_full = record_.head().dead_letters() >= kMaxDeadLetters;
   record_.mutable_head().set_dead_letters(record_.head().dead_letters() - 1);
+  // The first message may be waiting for space among the dead letters (see GiveUp), and need not finish its pause.
   if (were_full && queue_.status().blocked()) {
     queue_.mutable_status().clear_error();
     queue_.mutable_status().clear_retry_ms();
@@ -206,12 +227,31 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
   return actor::v1::Reply();
 }
 
+absl::Status Inbox::Replay(const std::string& dead_letter, const ActorTime& now) {
+  if (absl::Status space = AdmitMessages(); !space.ok()) return space;
+  pb::QueuedMessage message;
+  if (!message.ParseFromString(dead_letter)) return DamagedRow(record_.name(), "a dead letter");
+  message.set_replayed(!message.reminder().empty());
+  // The overflow keeps only the latest tick of each reminder, so a replayed tick could be lost there.
+  if (message.replayed() && !overflow_.empty()) {
+    return Undelivered(CallError::MAILBOX_FULL,
+                       "the inbox of " + record_.name() + " is too full for a tick: retry later");
+  }
+  message.clear_error();
+  message.clear_failed_ms();
+  message.set_sent_ms(now.wall_ms);
+  // The message must keep its ID. If it has none stored, the ID follows from the sequence number, which Push replaces.
+  if (upgraded() && message.id().empty()) message.set_id(absl::StrCat(record_.name(), "#", message.sequence()));
+  Push(std::move(message));
+  return absl::OkStatus();
+}
+
 std::optional<CallResult> Inbox::Skip(uint64_t sequence, const ActorTime& now) {
   const ActorRecord::Row* const letter = record_.Fetch(record_.keys().DeadLetter(sequence));
   if (letter == nullptr) return std::nullopt;
   actor::v1::Reply is_dead_letter;
   is_dead_letter.set_json("true");
-  if (letter->has_value()) return is_dead_letter;  // a retry
+  if (letter->has_value()) return is_dead_letter;  // An earlier attempt of this call may have skipped it.
   const auto refusal = [&](absl::StatusCode code, const std::string& why) {
     return ApplicationFailure({code, absl::StrCat("message ", sequence, " of ", record_.name(), " ", why)});
   };
@@ -223,7 +263,7 @@ std::optional<CallResult> Inbox::Skip(uint64_t sequence, const ActorTime& now) {
                    "has not failed, so it is not skipped; it may be waiting for a host that can run the actor");
   }
   if (queue_.front().has_tag()) {
-    is_dead_letter.set_json("false");
+    is_dead_letter.set_json("false");  // The sender of a request gets the error instead.
   } else if (record_.head().dead_letters() >= kMaxDeadLetters) {
     return refusal(absl::StatusCode::kFailedPrecondition,
                    absl::StrCat("cannot become a dead letter: replay or discard some of the ", kMaxDeadLetters));
@@ -235,9 +275,10 @@ std::optional<CallResult> Inbox::Skip(uint64_t sequence, const ActorTime& now) {
 
 absl::Status Inbox::AdmitTicks(bool for_client) const {
   const size_t waiting = queue_.items().size() + record_.head().overflow().ticks().size();
-  const bool crowded =
-      waiting >= 2 * kMaxQueueMessages || queue_.bytes() >= 2 * kMaxQueueBytes || overflow_.HasTickRows();
-  // Accepted work goes on, unless it is a runaway program or the inbox cannot overflow yet.
+  const bool crowded = waiting >= kTickLimitFactor * kMaxQueueMessages ||
+                       queue_.bytes() >= kTickLimitFactor * kMaxQueueBytes || overflow_.HasTickRows();
+  // A message that is accepted already may set reminders however many ticks wait, unless the program is a runaway or
+  // the inbox cannot overflow yet.
   const bool runaway = IsFlooded(record_.head(), record_.settings().queue_limit, /*for_response=*/true);
   if (!crowded || (!for_client && upgraded() && !runaway)) return absl::OkStatus();
   return Undelivered(CallError::MAILBOX_FULL,
@@ -269,10 +310,13 @@ bool Inbox::RemoveTicksAndOutcomes() {
 }
 
 uint32_t Inbox::starts() const {
-  return queue_.empty() || queue_.front().sequence() > record_.head().last_suspect() ? 0 : queue_.status().starts();
+  // The stored count holds only for a stored suspect, because earlier releases also counted messages that were waiting.
+  if (queue_.empty() || queue_.front().sequence() > record_.head().last_suspect()) return 0;
+  return queue_.status().starts();
 }
 
 void Inbox::MarkSuspects(uint64_t last) {
+  // This drops a stored count that starts() ignores, before the new `last_suspect` makes it valid.
   queue_.mutable_status().set_starts(starts());
   record_.mutable_head().set_last_suspect(std::max(record_.head().last_suspect(), last));
   suspect_through_ = std::max(suspect_through_, last);
@@ -289,9 +333,11 @@ bool Inbox::GiveUpSuspect(const ActorTime& now) {
 
 bool Inbox::CountStart() {
   if (start_counted()) return record_.commits().IsCommitted(start_batch_);
+  CHECK(!queue_.empty()) << "only the first message is started as a suspect";
   MarkSuspects(queue_.front().sequence());
   queue_.mutable_status().set_starts(starts() + 1);
-  if (starts() == kMaxTurnAttempts) queue_.mutable_status().clear_error();  // so that any error is the last start's
+  // GiveUpSuspect reports the stored error as the cause, so that must not be left over from before the last start.
+  if (starts() == kMaxTurnAttempts) queue_.mutable_status().clear_error();
   start_batch_ = record_.commits().open_batch();
   return false;
 }
@@ -303,11 +349,14 @@ void Inbox::UncountStart() {
 }
 
 uint64_t Inbox::HarmlessStart() const {
+  // These are the counted starts that have ended in a crash. If the message has left since the last commit, none of its
+  // starts is held against it.
   const uint32_t crashed = Current().first == committed_.first ? crashes() - 1 : 0;
   return committed_.starts > crashed ? committed_.first : 0;
 }
 
 void Inbox::OnHandled(const CallResult& result, const ActorTime& now) {
+  CHECK(!queue_.empty()) << "only the first message is handled";
   const pb::QueuedMessage& message = queue_.front();
   if (message.has_tag()) outbox_.Respond(message, result, now);
   record_.stats().queue_millis.Record(static_cast<uint64_t>(std::max<int64_t>(0, now.wall_ms - message.sent_ms())));
@@ -316,28 +365,41 @@ void Inbox::OnHandled(const CallResult& result, const ActorTime& now) {
 
 void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now) {
   pb::ActorQueue& status = queue_.mutable_status();
-  status.clear_starts();
+  status.clear_starts();  // The turn has finished, so the message has not crashed its host.
   status.clear_blocked();
   status.set_booking(turn.booking());
-  const bool for_load = std::exchange(ask_delayed_, false) && IsTransientCode(error.code()) &&
-                        turn.retry().max_attempts() != 1 && status.deferrals() < kMaxStalls;
+  const bool ask_was_delayed = std::exchange(ask_delayed_, false);
+  // Overload is not the message's fault, so it uses up no attempt, unless the policy allows only one.
+  const bool for_load = ask_was_delayed && IsTransientCode(error.code()) && turn.retry().max_attempts() != 1 &&
+                        status.deferrals() < kMaxLoadDeferrals;
   if (!turn.booking().empty()) return WaitForRateLimit(error, turn, now);
-  if (turn.retry_after_ms() != 0 || for_load) {
-    const Duration pause = turn.retry_after_ms() != 0 ? absl::Milliseconds(turn.retry_after_ms())
-                                                      : LoadBackoff(record_.name(), status.deferrals());
-    status.set_deferrals(status.deferrals() + 1);
-    status.clear_failing_since_ms();
-    return Pause(error, std::clamp(pause, kMinReminderInterval, kMaxRetryPause), now);
-  }
+  if (turn.retry_after_ms() != 0) return Defer(error, absl::Milliseconds(turn.retry_after_ms()), now);
+  if (for_load) return Defer(error, LoadBackoff(record_.name(), status.deferrals()), now);
+  CountFailure(error, turn, now);
+}
+
+// A deferral uses up no attempt and restarts the retry policy's duration, so that the message can outlast an outage.
+void Inbox::Defer(const absl::Status& error, Duration pause, const ActorTime& now) {
+  pb::ActorQueue& status = queue_.mutable_status();
+  status.set_deferrals(status.deferrals() + 1);
+  status.clear_failing_since_ms();
+  Pause(error, std::clamp(pause, kMinReminderInterval, kMaxRetryPause), now);
+}
+
+void Inbox::CountFailure(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now) {
+  pb::ActorQueue& status = queue_.mutable_status();
   status.set_failures(status.failures() + 1);
   if (status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
   RetryPolicy policy = RetryPolicyFromProto(turn.retry());
-  policy.jitter &= record_.settings().retry_jitter;
+  if (!record_.settings().retry_jitter) policy.jitter = false;
   const std::optional<Duration> pause =
       NextRetryPause(policy, status.failures(), absl::Milliseconds(now.wall_ms - status.failing_since_ms()),
                      JitterSource(record_.name(), status.failures()));
-  const bool hopeless = turn.invalid_result() && status.failures() >= kMaxTurnAttempts;
-  if (!pause.has_value() || hopeless || (queue_.front().has_tag() && IsFinalError(error))) return GiveUp(error, now);
+  if (!pause.has_value()) return GiveUp(error, now);
+  // A handler whose result can never commit would otherwise repeat its side effects for as long as the policy allows.
+  if (turn.invalid_result() && status.failures() >= kMaxTurnAttempts) return GiveUp(error, now);
+  // For a request, such an error is the answer, and its sender is waiting for that.
+  if (queue_.front().has_tag() && IsFinalError(error)) return GiveUp(error, now);
   Pause(error, *pause, now);
 }
 
@@ -361,6 +423,7 @@ void Inbox::OnStalled(const absl::Status& error, const pb::TurnResult& turn, con
   status.clear_starts();
   status.set_stalls(status.stalls() + 1);
   status.set_blocked(status.stalls() >= kStallsOfBlockedInbox);
+  // A full outbox is not the message's fault, so those stalls never add up to kMaxStalls.
   const bool for_load = ErrorOfCall(error).reason() == CallError::MAILBOX_FULL;
   if (for_load) status.set_stalls(std::min(status.stalls(), kStallsOfBlockedInbox));
   if (status.stalls() < kMaxStalls) return Pause(error, kStallPause, now);
@@ -371,10 +434,13 @@ void Inbox::OnStalled(const absl::Status& error, const pb::TurnResult& turn, con
   const std::optional<Duration> pause = NextRetryPause(RetryPolicyFromProto(turn.retry()), status.stalls(),
                                                        absl::Milliseconds(now.wall_ms - status.failing_since_ms()),
                                                        JitterSource(record_.name(), status.stalls()));
-  pause.has_value() ? Pause(error, *pause, now) : GiveUp(error, now);
+  if (!pause.has_value()) return GiveUp(error, now);
+  Pause(error, *pause, now);
 }
 
 void Inbox::OnPostponed() {
+  // The turn has finished without a crash. But while even the disk reserve is used up, a change would only make the
+  // next commit fail; see DiskShortage.
   if (queue_.status().starts() > 0 && !record_.shortage().total) queue_.mutable_status().clear_starts();
   start_batch_ = 0;
 }
@@ -383,7 +449,11 @@ void Inbox::OnHostFailed(const absl::Status& error, uint64_t last_sent) {
   if (queue_.empty() || record_.shortage().total) return;
   const CallError details = ErrorOfCall(error);
   const bool may_have_run = last_sent != 0 && details.delivery() != CallError::NOT_DELIVERED;
-  may_have_run ? MarkSuspects(last_sent) : UncountStart();
+  if (may_have_run) {
+    MarkSuspects(last_sent);
+  } else {
+    UncountStart();
+  }
   start_batch_ = 0;
   // That a host is absent or busy says nothing about this actor.
   if (details.reason() != CallError::HOST_UNAVAILABLE && details.reason() != CallError::OVERLOADED) NoteError(error);
@@ -391,12 +461,14 @@ void Inbox::OnHostFailed(const absl::Status& error, uint64_t last_sent) {
 
 bool Inbox::OnNoHandler(const absl::Status& error, Duration waited, const ActorTime& now) {
   if (queue_.empty() || record_.shortage().total) return true;
-  // The sender of a request can do better than wait.
+  // A request does not wait for a newer host, because its sender can be told of the failure and react to it.
   if (queue_.front().has_tag()) {
     OnFailed(error, pb::TurnResult(), now);
     return false;
   }
   OnHostFailed(error);
+  // A deferral lets asks pass the inbox, and lets an operator skip the message. Both fields are set only once, because
+  // each use of mutable_status() causes a commit.
   if (!failing()) queue_.mutable_status().set_deferrals(1);
   if (!queue_.status().blocked()) queue_.mutable_status().set_blocked(true);
   if (waited < kMaxWaitForHandler) return true;
@@ -406,6 +478,7 @@ bool Inbox::OnNoHandler(const absl::Status& error, Duration waited, const ActorT
 
 void Inbox::NoteError(const absl::Status& error) {
   std::string cause = CauseOf(error);
+  // A repeated error must not cause another commit.
   if (cause != queue_.status().error()) queue_.mutable_status().set_error(std::move(cause));
 }
 
@@ -416,10 +489,13 @@ void Inbox::Pause(const absl::Status& error, Duration pause, const ActorTime& no
   if (queue_.status().retrying_since_ms() == 0) queue_.mutable_status().set_retrying_since_ms(now.wall_ms);
 }
 
+// The first message becomes a dead letter. A request does not, because its sender gets the error as the outcome.
 void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {
+  CHECK(!queue_.empty()) << "only the first message is given up";
   if (!queue_.front().has_tag()) {
     if (record_.head().dead_letters() >= kMaxDeadLetters) {
-      // Asks pass an inbox only while it is failing.
+      // The message must not be lost, so it blocks the inbox until a dead letter is replayed or discarded. It is marked
+      // as failing, because only then do asks pass it.
       queue_.mutable_status().set_failures(std::max(queue_.status().failures(), kMaxTurnAttempts));
       queue_.mutable_status().set_blocked(true);
       return Pause(absl::ResourceExhaustedError(DeadLettersFullText() + CauseOf(error)), kDeadLettersFullPause, now);
@@ -439,6 +515,7 @@ void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {
 
 void Inbox::Remove(uint64_t sequence) {
   if (sequence == queue_.front().sequence()) {
+    // All other fields of the status are about the first message, and the next one must not inherit them.
     pb::ActorQueue fresh;
     fresh.set_last(queue_.status().last());
     fresh.set_size(queue_.status().size());

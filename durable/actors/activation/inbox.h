@@ -1,5 +1,12 @@
 // The messages that an actor has accepted and not handled yet: tells, deliveries and the ticks of reminders. They are
 // handled in order, so one that fails delays the others until it becomes a dead letter. Pure.
+//
+// The stored status (pb::ActorQueue) counts four kinds of setback of the first message:
+//
+//   failures   Its turn has failed. The type's retry policy decides when to try again, and when to give up.
+//   deferrals  It was put off without using up an attempt: by its handler, by load, or for lack of a handler.
+//   stalls     Its turn could not send, because the outbox was full or the target's type unknown.
+//   starts     It was started as a suspect (see IsSuspect), and its turn has not finished.
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_INBOX_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_INBOX_H_
 
@@ -47,7 +54,7 @@ class Inbox {
   // For a self-deletion: removes those in memory, while the open batch has space. Returns whether none is left there.
   bool RemoveTicksAndOutcomes();
 
-  // The first messages, and the others.
+  // The first messages, which are in memory, and the later ones, which are only on disk.
   const MessageQueue& queue() const { return queue_; }
   const InboxOverflow& overflow() const { return overflow_; }
   bool empty() const { return queue_.empty() && overflow_.empty(); }
@@ -71,11 +78,11 @@ class Inbox {
   // These are for a first message that is a suspect. The crash that has made it one counts too.
   uint32_t crashes() const { return start_counted() ? starts() : starts() + 1; }
   bool start_counted() const { return start_batch_ != 0; }
-  // Returns whether it had no start left.
+  // Gives the message up if it has no start left, and returns whether that was so.
   bool GiveUpSuspect(const ActorTime& now);
   // For a first message that has arrived with an error, because its sender knew that no handler could decode it.
   void GiveUpInvalid(const ActorTime& now) { GiveUp(absl::InvalidArgumentError(queue_.front().error()), now); }
-  // Returns whether that is committed.
+  // Counts the next start, unless it is counted already. Returns whether the count is committed.
   bool CountStart();
   // Takes back a counted start that has not happened, if there is one.
   void UncountStart();
@@ -99,25 +106,31 @@ class Inbox {
 
  private:
   struct Position {
-    uint64_t first = 0;
-    uint64_t last = 0;
-    uint32_t starts = 0;
+    uint64_t first = 0;   // The sequence number of the first message in memory; 0 if there is none.
+    uint64_t last = 0;    // The sequence number that was assigned last.
+    uint32_t starts = 0;  // The counted starts of the first message.
   };
   Position Current() const {
     return {queue_.empty() ? 0 : queue_.front().sequence(), queue_.status().last(), starts()};
   }
   uint32_t starts() const;
+  // Whether the cluster version allows an overflow and stored message IDs.
   bool upgraded() const;
   bool full() const;
   void Push(pb::QueuedMessage message);
   void MarkSuspects(uint64_t last);
   std::optional<CallResult> AcceptTell(const pb::OwnerCall& tell, const ActorTime& now);
   std::optional<CallResult> AcceptDelivery(const pb::OwnerCall& delivery, const ActorTime& now);
+  void AddDelivered(const pb::QueuedMessage& sent, const std::string& sender);
   std::optional<CallResult> ResolveDeadLetter(const pb::OwnerCall& call, const ActorTime& now);
+  // Adds a stored dead letter to the end of the inbox.
+  absl::Status Replay(const std::string& dead_letter, const ActorTime& now);
   // A `capacity` other than 0 lowers the limit.
   absl::Status AdmitMessages(uint32_t capacity = 0);
   absl::Status AdmitDelivery(const pb::OwnerCall& delivery);
   void Pause(const absl::Status& error, Duration pause, const ActorTime& now);
+  void Defer(const absl::Status& error, Duration pause, const ActorTime& now);
+  void CountFailure(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now);
   void WaitForRateLimit(const absl::Status& reason, const pb::TurnResult& turn, const ActorTime& now);
   void NoteError(const absl::Status& error);
   void GiveUp(const absl::Status& error, const ActorTime& now);
@@ -127,10 +140,15 @@ class Inbox {
   Outbox& outbox_;
   MessageQueue queue_;
   InboxOverflow overflow_{record_, queue_};
-  Position committing_;
-  Position committed_;
+  Position committing_;  // The inbox as the commit that was begun last writes it.
+  Position committed_;   // The inbox as it is on disk, which is what a new owner would load.
+  // The messages up to this sequence number are suspects. It only grows. It exceeds the head's `last_suspect` if Load
+  // has suspected messages, since that is not stored.
   uint64_t suspect_through_ = 0;
-  uint64_t start_batch_ = 0;  // the batch that counts the first message's next attempt, if any
+  // The batch of writes that counts the first message's next start. It is 0 until CountStart, and again once that
+  // attempt has ended or the count is taken back.
+  uint64_t start_batch_ = 0;
+  // Set by OnAskDelayed, and cleared when the first message fails or leaves.
   bool ask_delayed_ = false;
 };
 

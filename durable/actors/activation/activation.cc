@@ -11,7 +11,8 @@
 namespace troupe::durable {
 namespace {
 
-// For the shard's clock, which may lag behind the wall clock.
+// A head is removed only once both clocks agree that its receipts have expired. This margin allows for the shard's
+// clock, which may lag behind the wall clock.
 constexpr Duration kRemovalMargin = absl::Seconds(5);
 
 }  // namespace
@@ -44,57 +45,88 @@ void Activation::Abort(const absl::Status& error, bool unknown) {
 Activation::Output Activation::Advance(const ActorTime& now, const ActorConditions& conditions) {
   Output output;
   if (!loaded_) return output;
-  const DiskShortage& shortage = conditions.shortage;
   turns_.SetHosts(conditions.hosts);
-  if (durable_) {
-    record_.set_shortage(shortage);
-    inbox_.AdvancePage();
-    for (pb::QueuedMessage& outcome : outbox_.requests().Advance(now)) {
-      FireReminders(record_, inbox_, outcome.deadline().time_ms(), now);
-      inbox_.AddOutcome(std::move(outcome));
-    }
-    outbox_.set_congested(conditions.congested);
-    if (shortage.refusal.ok()) effects_.OnDiskSpace();
-    if (!shortage.total) outbox_.Advance(now, output.deliveries);
-  }
+  if (durable_) AdvanceQueues(now, conditions, output);
   turns_.ApplyResults(now);
   output.tells.swap(record_.commits().ready_tells());
   if (!durable_) {
-    // A turn for the old owner would replace the instance of the new one. Only tells cannot be retried there.
-    const auto must_move = [&] {
-      return conditions.deposed && !calls_.asks().empty() && calls_.asks().front().call.kind() == pb::OwnerCall::ASK;
-    };
-    while (!turns_.has_batch() && must_move()) {
-      calls_.Fail(calls_.asks().begin(), Undelivered(CallError::HOST_UNAVAILABLE, record_.name() + " is moving"));
-    }
-    output.withdraws = must_move() || turns_.TakeWithdrawal();
-    output.turns = turns_.NextBatch(now, /*checks_state=*/false);
+    AdvanceNonDurable(now, conditions, output);
     return output;
   }
-  // A restore can leave a row that the head does not name. If it is this head that is stale, the commit is fenced.
-  if (!shortage.total && woken_by_.value_or(0) != 0 && *woken_by_ != record_.head().due_ms()) {
-    RowKey row(record_.keys().Due(*woken_by_), SystemKind::kActorDue);
-    if (record_.commits().Find(row) == nullptr) record_.commits().Write(std::move(row), std::nullopt);
+  if (!conditions.shortage.total) DeleteStrayDueRow();
+  AdmitCalls(now);
+  StartTurns(now, conditions, output);
+  // One commit is in flight at a time. Meanwhile the changes of all the steps above collect for the next one.
+  if (!record_.commits().in_flight()) {
+    if (!conditions.shortage.total) output.lists_dead_letters = deletion_.Advance(now);
+    Commit(now, output);
   }
-  // Waiting for a host writes nothing. But a call must not pass a reminder that was due before it, such as a deadline.
+  RequestReads(output);
+  output.wake_ms = TakeWakeTime(now);
+  return output;
+}
+
+void Activation::AdvanceQueues(const ActorTime& now, const ActorConditions& conditions, Output& output) {
+  const DiskShortage& shortage = conditions.shortage;
+  record_.set_shortage(shortage);
+  inbox_.AdvancePage();
+  for (pb::QueuedMessage& outcome : outbox_.requests().Advance(now)) {
+    // A request's timeout must not pass a reminder that was due before it.
+    FireReminders(record_, inbox_, outcome.deadline().time_ms(), now);
+    inbox_.AddOutcome(std::move(outcome));
+  }
+  outbox_.set_congested(conditions.congested);
+  if (shortage.refusal.ok()) effects_.OnDiskSpace();
+  // The outbox deletes the rows of delivered messages, and even that cannot be committed without the disk reserve.
+  if (!shortage.total) outbox_.Advance(now, output.deliveries);
+}
+
+void Activation::AdvanceNonDurable(const ActorTime& now, const ActorConditions& conditions, Output& output) {
+  // A turn for a deposed owner would replace the instance of the new owner, so asks fail and are retried there. Tells
+  // are acknowledged already and cannot be retried, so they still run here.
+  const auto must_move = [&] {
+    return conditions.deposed && !calls_.asks().empty() && calls_.asks().front().call.kind() == pb::OwnerCall::ASK;
+  };
+  // An ask that a host has may be running, so it must not be retried before its batch has been withdrawn.
+  while (!turns_.has_batch() && must_move()) {
+    calls_.Fail(calls_.asks().begin(), Undelivered(CallError::HOST_UNAVAILABLE, record_.name() + " is moving"));
+  }
+  output.withdraws = must_move() || turns_.TakeWithdrawal();
+  output.turns = turns_.NextBatch(now, /*checks_state=*/false);
+}
+
+// A restore can leave a row in the due index that the head does not name, and no other step would delete that row. If
+// it is this head that is stale, the commit is fenced, so a valid row is never lost.
+void Activation::DeleteStrayDueRow() {
+  const int64_t row_ms = woken_by_.value_or(0);
+  if (row_ms == 0 || row_ms == record_.head().due_ms()) return;
+  RowKey row(record_.keys().Due(row_ms), SystemKind::kActorDue);
+  if (record_.commits().Find(row) == nullptr) record_.commits().Write(std::move(row), std::nullopt);
+}
+
+void Activation::AdmitCalls(const ActorTime& now) {
+  // Without a host, reminders do not fire, so that waiting writes nothing. But a call must not pass a reminder that was
+  // due before it, such as a deadline.
   if (!record_.commits().full() && (!HostIsMissing() || calls_.has_arrivals())) {
     FireReminders(record_, inbox_, now.wall_ms, now);
   }
   calls_.Admit(inbox_, turns_, deletion_, now);
+}
+
+void Activation::StartTurns(const ActorTime& now, const ActorConditions& conditions, Output& output) {
   output.drops_instance = deletion_.TakeBegun();
   output.withdraws = output.drops_instance || turns_.TakeWithdrawal();
+  // The driver may unload an actor in the backlog, so only one with no turn and no ask in progress can go there.
   in_backlog_ = conditions.backlogged && turns_.idle() && !turns_.loads_rows() && calls_.asks().empty() &&
                 InboxCanRun(now) && NeedsOnlyPlace();
-  if (!deletion_.blocks_calls() && !in_backlog_) output.turns = turns_.NextBatch(now, woken_by_.has_value());
-  if (!record_.commits().in_flight()) {
-    output.lists_dead_letters = !shortage.total && deletion_.Advance(now);
-    Commit(now, output);
-  }
+  if (deletion_.blocks_calls() || in_backlog_) return;
+  output.turns = turns_.NextBatch(now, /*checks_state=*/woken_by_.has_value());
+}
+
+void Activation::RequestReads(Output& output) {
   if (std::optional<PageRead> page = inbox_.NextPage()) output.pages.push_back(*std::move(page));
   if (std::optional<PageRead> page = outbox_.requests().NextPage()) output.pages.push_back(*std::move(page));
   output.reads = record_.TakeReads();
-  output.wake_ms = TakeWakeTime(now);
-  return output;
 }
 
 bool Activation::InboxCanRun(const ActorTime& now) const {
@@ -125,6 +157,7 @@ void Activation::CheckInvariants(const ActorTime& now) const {
   CHECK(inbox_.queue().empty() || inbox_.queue().items().rbegin()->first < inbox_.overflow().first());
   CHECK(!head.deleting() || (!head.has_state() && head.reminders().empty())) << "no turn runs during a deletion";
   CHECK(durable_ || (commits.idle() && inbox_.empty())) << "only a durable actor stores anything";
+  CHECK(!in_backlog_ || turns_.idle()) << "an actor in the backlog has no batch";
   CHECK(commits.idle() || commits.in_flight()) << "changes and replies wait only for a commit";
   if (!loaded_ || !commits.idle() || record_.shortage().total) return;
   CHECK((inbox_.empty() && outbox_.queue().empty()) || head.due_ms() != 0) << "a new owner finds all work";
@@ -137,34 +170,55 @@ void Activation::CheckInvariants(const ActorTime& now) const {
 bool Activation::UpdateDue(const ActorTime& now) {
   const CommitQueue& commits = record_.commits();
   const pb::ActorHead& head = record_.head();
-  // The head of a deleted journal stays, with its numbers.
-  const bool stays = head.journal().last() != 0;
   if (HoldsData(head) || head.has_requests() || head.has_outcomes() || deletion_.has_work()) {
-    if (overdue(now) && waits_for_host(now) && !in_backlog_) return true;
-    const int64_t inbox_retry = inbox_.paused(now) ? inbox_.queue().status().retry_ms() : 0;
-    const bool has_work = InboxIsDue(now) || !outbox_.queue().empty() || deletion_.has_work();
-    // The row of an actor that is at work does not move back and forth.
-    const int64_t at_once = in_backlog_ || (NeedsOnlyPlace() && head.due_ms() != kDueNow) ? kDueForPlace : kDueNow;
-    const int64_t timer = EarlierTime(NextReminder(head), outbox_.requests().due_ms());
-    record_.SetDue(has_work ? at_once : EarlierTime(inbox_retry, timer));
-  } else if (stays && head.receipts().empty()) {
+    // Waiting for a host writes nothing. The row is overdue, so the scan after a change of hosts finds it as it is.
+    const bool row_stays = overdue(now) && waits_for_host(now) && !in_backlog_;
+    if (!row_stays) record_.SetDue(NextDueTime(now));
+    return true;
+  }
+
+  // The actor is empty, and its head stays only for as long as its receipts, which answer retries. But the head of a
+  // deleted journal stays for good, so that the journal's sequence numbers are never used again.
+  const bool had_journal = head.journal().last() != 0;
+  const bool is_stored = commits.version() != 0;
+  if (had_journal && head.receipts().empty()) {
     record_.SetDue(0);
-  } else if (commits.changed() || (commits.version() != 0 && !now.IsOlder(head.written(), kReceiptRetention))) {
-    // The head stays for as long as its receipts.
+    return true;
+  }
+  if (commits.changed() || (is_stored && !now.IsOlder(head.written(), kReceiptRetention))) {
+    // Receipts may still be needed. A row that is due earlier serves as well, since its wake leads here again.
     const int64_t removal = now.After(kReceiptRetention + kRemovalMargin);
     record_.SetDue(head.due_ms() > now.wall_ms ? std::min(head.due_ms(), removal) : removal);
-  } else if (stays) {
+    return true;
+  }
+  // All receipts have expired.
+  if (had_journal) {
     record_.mutable_head().clear_receipts();
     record_.SetDue(0);
-  } else if (commits.version() != 0) {
-    return false;
+    return true;
   }
-  return true;
+  return !is_stored;
+}
+
+int64_t Activation::NextDueTime(const ActorTime& now) const {
+  const pb::ActorHead& head = record_.head();
+  if (InboxIsDue(now) || !outbox_.queue().empty() || deletion_.has_work()) {
+    if (in_backlog_) return kDueForPlace;
+    // A row at kDueNow stays there, or the row of an actor that is at work would move back and forth.
+    return NeedsOnlyPlace() && head.due_ms() != kDueNow ? kDueForPlace : kDueNow;
+  }
+  const int64_t inbox_retry = inbox_.paused(now) ? inbox_.queue().status().retry_ms() : 0;
+  const int64_t timer = EarlierTime(NextReminder(head), outbox_.requests().due_ms());
+  return EarlierTime(inbox_retry, timer);
 }
 
 void Activation::Commit(const ActorTime& now, Output& output) {
   CommitQueue& commits = record_.commits();
-  if ((commits.changed() || !record_.shortage().total) && !UpdateDue(now)) {
+  CHECK(!commits.in_flight()) << "each commit is fenced by the version that the one before it has written";
+  // Without the disk reserve every commit is refused, and fails the reads that wait for it. So the due index alone must
+  // not cause one.
+  const bool may_write = commits.changed() || !record_.shortage().total;
+  if (may_write && !UpdateDue(now)) {
     output.commit = record_.BeginRemoval();
     return;
   }
@@ -172,6 +226,7 @@ void Activation::Commit(const ActorTime& now, Output& output) {
     inbox_.OnCommitBegun();
     output.commit = record_.BeginCommit(now);
   } else if (commits.has_waiters()) {
+    // Replies that have changed nothing still need proof that no other owner has changed the actor meanwhile.
     commits.BeginCheck();
     output.check = true;
   }
@@ -188,7 +243,7 @@ int64_t Activation::NextTimer(const ActorTime& now) const {
                               outbox_.requests().due_ms()}) {
     if (timer > now.wall_ms) next = EarlierTime(next, timer);
   }
-  // Also behind an overdue one, since each adds to the backlog.
+  // The reminders behind an overdue one count too, since each adds to the waiting work.
   for (const pb::ActorReminder& reminder : record_.head().reminders()) {
     if (reminder.due_ms() > now.wall_ms) next = EarlierTime(next, reminder.due_ms());
   }
@@ -196,16 +251,20 @@ int64_t Activation::NextTimer(const ActorTime& now) const {
 }
 
 int64_t Activation::TakeWakeTime(const ActorTime& now) {
-  // A wake consumes the index's entry, and may come early if the wall clock was set back.
+  // A wake consumes the driver's entry for the row, and may come early if the wall clock was set back. The row's time
+  // must then be reported again, or the actor would miss it.
   const bool woken = std::exchange(woken_by_, std::nullopt).has_value();
   if (!overdue(now) || idle(now)) {
     reported_timer_ = 0;
     return woken && !overdue(now) ? record_.head().due_ms() : 0;
   }
-  // While the index says "now", it does not have the timers. Advance is called again within kTurnTimeout.
+  // The row of a busy actor is overdue, so the index does not have the actor's timers. A distant timer can be reported
+  // later, because Advance is called again within kTurnTimeout.
   const int64_t timer = NextTimer(now);
   if (timer > now.After(kTurnTimeout)) return 0;
-  return std::exchange(reported_timer_, timer) != timer || woken ? timer : 0;
+  const bool is_new = timer != reported_timer_;
+  reported_timer_ = timer;
+  return is_new || woken ? timer : 0;
 }
 
 bool Activation::idle(const ActorTime& now) const {

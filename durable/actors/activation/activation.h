@@ -1,5 +1,9 @@
 // One actor at its owner, as a pure state machine. The driver gives it calls and the results of I/O, calls Advance, and
 // does the I/O that this returns. After any failure of storage, it aborts the activation and makes a new one.
+//
+// The *head* is the actor's main row. The *due index* has a row for each actor with stored work or a timer, by which an
+// owner finds actors that are not loaded. A *place* is one of a host's concurrency slots, and a type's *backlog* holds
+// the actors that wait for one. See docs/internals/durable-actors.md.
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_ACTIVATION_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_ACTIVATION_H_
 
@@ -101,7 +105,7 @@ class Activation {
     return record_.head().due_ms() != 0 && record_.head().due_ms() <= now.wall_ms;
   }
   bool waits_for_host(const ActorTime& now) const;
-  // The first that is in the future; 0 if there is none.
+  // The earliest retry, timeout or reminder that is in the future; 0 if there is none.
   int64_t NextTimer(const ActorTime& now) const;
   // Whether Load needs no more than the head to rebuild an idle activation.
   bool is_only_head() const { return inbox_.empty() && outbox_.queue().empty() && effects_.events().empty(); }
@@ -124,19 +128,31 @@ class Activation {
   uint64_t HarmlessStart() const { return inbox_.HarmlessStart(); }
 
  private:
+  // The steps of Advance.
+  void AdvanceQueues(const ActorTime& now, const ActorConditions& conditions, Output& output);
+  void AdvanceNonDurable(const ActorTime& now, const ActorConditions& conditions, Output& output);
+  void DeleteStrayDueRow();
+  void AdmitCalls(const ActorTime& now);
+  void StartTurns(const ActorTime& now, const ActorConditions& conditions, Output& output);
   void Commit(const ActorTime& now, Output& output);
+  void RequestReads(Output& output);
+
   // Moves the row in the due index. Returns false if it is time to delete the head instead.
   bool UpdateDue(const ActorTime& now);
+  // The time for the row of an actor that has data or work; 0 if it needs no row.
+  int64_t NextDueTime(const ActorTime& now) const;
   bool InboxIsDue(const ActorTime& now) const { return !inbox_.empty() && !inbox_.paused(now); }
   bool InboxCanRun(const ActorTime& now) const;
   // Whether nothing is lost if no owner loads the actor until there is a place for it.
   bool NeedsOnlyPlace() const;
-  // Meanwhile reminders do not fire, since their ticks could only wait.
+  // While this holds, reminders fire only ahead of new calls, since their ticks could only wait.
   bool HostIsMissing() const { return turns_.backoff().hostless() || (turns_.backoff().failed() && !inbox_.empty()); }
+  // Gives Output::wake_ms.
   int64_t TakeWakeTime(const ActorTime& now);
 
   const bool durable_;
-  bool loaded_ = !durable_;
+  bool loaded_ = !durable_;  // Set by Load. Until then, calls only collect.
+  // The last Advance has held the inbox back, because other actors of the type have waited longer for a place.
   bool in_backlog_ = false;
   ActorRecord record_;
   WaitingCalls calls_{record_};
@@ -145,7 +161,10 @@ class Activation {
   TurnEffects effects_{durable_, record_, calls_, inbox_, outbox_};
   TurnRunner turns_;
   Deletion deletion_{record_, calls_, inbox_, turns_};
+  // The argument of Wake, from that call until the end of the next Advance of the loaded actor.
   std::optional<int64_t> woken_by_;
+  // The timer that the driver was given last while the actor was busy and overdue, so that each Advance does not report
+  // it again. It is 0 at other times.
   int64_t reported_timer_ = 0;
 };
 

@@ -28,7 +28,13 @@ std::vector<RowKey> DeletedPrefixes(const LogCommand& command) {
   return prefixes;
 }
 
+// The `expires` of a key may also stand for a lease (keyspace/record.h).
 bool IsTtl(uint64_t expires) { return expires != 0 && LeaseOfExpires(expires) == 0; }
+
+bool AreAllCommandEntries(const std::vector<raft::EntryPtr>& entries) {
+  return std::ranges::all_of(entries,
+                             [](const raft::EntryPtr& entry) { return entry->kind == raft::EntryKind::kCommand; });
+}
 
 }  // namespace
 
@@ -77,13 +83,13 @@ void ShardStateMachine::Enqueue(std::vector<raft::EntryPtr> committed) {
 void ShardStateMachine::Tick() {
   stalled_ = false;
   if (collect_ticks_left_ > 0) --collect_ticks_left_;
-  if (defer_ticks_left_ > 0) --*defer_ticks_left_;
+  if (defer_ticks_left_.has_value() && *defer_ticks_left_ > 0) --*defer_ticks_left_;
 }
 
 ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, bool urgent) {
   if (reading_ || stalled_ || paused()) return {};
-  // An empty change makes the store write what it has deferred.
-  if (defer_ticks_left_ == 0 && !Write({}, raft)) return {};
+  const bool deferral_is_over = defer_ticks_left_.has_value() && *defer_ticks_left_ == 0;
+  if (deferral_is_over && !WriteDeferredChanges(raft)) return {};
   if (!pending_.has_value()) {
     const bool collects = !urgent && collect_ticks_left_ > 0 && backlog_bytes_ < kCollectBytes;
     if (committed_.empty() || collects) return {};
@@ -91,8 +97,9 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
     if (!started.ok()) return {.kind = Step::Kind::kBadEntry, .error = std::move(started)};
   }
   while (!pending_->evaluated && !pending_->part.has_value()) {
-    // A store with deferred changes could refuse the view.
-    if (pending_->reads.needs_view() && !Write({}, raft)) return {};
+    // Opening a view makes the store write its deferred changes, which it may refuse. Writing them first turns that
+    // refusal into a retry instead of a failed read.
+    if (pending_->reads.needs_view() && !WriteDeferredChanges(raft)) return {};
     absl::StatusOr<BatchInput> found =
         ReadBatchInput(host_.disk.states, state_, slots_, pending_->reads, StateStore::ReadFrom::kMemory);
     reading_ = absl::IsUnavailable(found.status());
@@ -101,12 +108,20 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
     AddInput(*std::move(found));
     Evaluate();
   }
+  return WritePending(raft);
+}
+
+ShardStateMachine::Step ShardStateMachine::WritePending(const raft::Raft& raft) {
   EntryBatch& batch = pending_->evaluated ? pending_->batch : *pending_->part;
   if (!Write(batch.change, raft)) return {};
   locks_.OnWritten(batch.change.writes);
   if (Invariants::enabled()) CheckInvariants(*batch.change.applied);
   Step step{.kind = Step::Kind::kApplied, .batch = std::move(batch)};
-  pending_->evaluated ? pending_.reset() : pending_->part.reset();
+  if (pending_->evaluated) {
+    pending_.reset();
+  } else {
+    pending_->part.reset();
+  }
   applied_ = *step.batch->change.applied;
   backlog_bytes_ -= step.batch->bytes;
   return step;
@@ -125,6 +140,7 @@ void ShardStateMachine::AddInput(BatchInput input) {
   BatchInput& known = pending_->input;
   known.range_too_large |= input.range_too_large;
   if (input.cleanup_step.has_value()) known.cleanup_step = std::move(input.cleanup_step);
+  // The first read of a batch is usually its only one, so its map is taken over whole.
   if (known.records.empty()) known.records.swap(input.records);
   for (auto& [key, record] : input.records) known.records[key] = std::move(record);
   pending_->reads = {};
@@ -132,22 +148,45 @@ void ShardStateMachine::AddInput(BatchInput input) {
 
 absl::Status ShardStateMachine::StartBatch(bool leader) {
   collect_ticks_left_ = kCollectTicks;
-  Pending next{.batch = {.entries = std::move(committed_.front()), .change = {.applied = applied_}}};
-  std::vector<raft::EntryPtr>& entries = next.batch.entries;
+  Pending next{.batch = {.entries = TakeCommittedEntries(), .change = {.applied = applied_}}};
+  if (absl::Status decoded = DecodeEntries(next, leader); !decoded.ok()) return decoded;
+  PutBackUndecodedEntries(next);
+  // A closed batch is not deferred: checksums open their view only once, so the store must not refuse it. Nor is a
+  // membership change: after damage, the store reads the stored members to decide whether it can be replaced.
+  next.batch.change.deferrable = leader && !next.closed && AreAllCommandEntries(next.batch.entries);
+  // The state may end in the middle of the first entry (CutPart). Empty outcomes for the requests that are in the
+  // state already keep Evaluate from applying them, and the entry's operations, a second time.
+  if (const uint64_t done = std::exchange(next.batch.change.applied->partial_requests, 0); done > 0) {
+    next.batch.outcomes.emplace_back(done);
+    next.batch.change.deferrable = false;
+  }
+  // The children of a split are made from the sealed state, so later entries only advance the applied index.
+  next.evaluated = sealed();
+  pending_ = std::move(next);
+  return absl::OkStatus();
+}
+
+std::vector<raft::EntryPtr> ShardStateMachine::TakeCommittedEntries() {
+  std::vector<raft::EntryPtr> entries = std::move(committed_.front());
   committed_.pop_front();
-  for (size_t bytes = 0; !committed_.empty() && bytes < kCollectBytes; committed_.pop_front()) {
+  size_t added_bytes = 0;
+  while (!committed_.empty() && added_bytes < kCollectBytes) {
     for (raft::EntryPtr& entry : committed_.front()) {
-      bytes += entry->bytes();
+      added_bytes += entry->bytes();
       entries.push_back(std::move(entry));
     }
+    committed_.pop_front();
   }
+  return entries;
+}
+
+absl::Status ShardStateMachine::DecodeEntries(Pending& next, bool leader) {
+  const std::vector<raft::EntryPtr>& entries = next.batch.entries;
   std::set<RowKey> operation_keys;
   size_t loaded_bytes = 0;
   bool records_changes = applied_.history.enabled;
   raft::LogPoint& reached = next.batch.change.applied->point;
-  // Checksums and a seal are of the state right after their entry, so that entry ends the batch.
-  bool ends = false;
-  while (next.commands.size() < entries.size() && !ends && loaded_bytes < kFullLoadBytes) {
+  while (next.commands.size() < entries.size() && !next.closed && loaded_bytes < kFullLoadBytes) {
     const raft::Entry& entry = *entries[next.commands.size()];
     absl::StatusOr<LogCommand> command = LogCommand();
     if (entry.kind == raft::EntryKind::kCommand) command = DecodeCommand(entry.data);
@@ -161,7 +200,8 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     // So does a cleanup step. It also ends the batch, or later entries would find the rows that it deletes.
     if (std::ranges::any_of(command->operations, &LogOperation::CleansInheritance)) {
       if (!next.commands.empty()) break;
-      next.reads.cleanup_step = ends = true;
+      next.reads.cleanup_step = true;
+      next.closed = true;
     }
     next.batch.bytes += entry.bytes();
     reached.index = entry.index;
@@ -172,67 +212,63 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     }
     for (const auto& operation : command->operations) {
       if (operation->TakesChecksums()) next.batch.takes_checksums = true;
-      if (operation->TakesChecksums() || operation->Seals()) ends = true;
+      // Checksums and a seal are of the state right after their entry, so that entry ends the batch.
+      if (operation->TakesChecksums() || operation->Seals()) next.closed = true;
       if (operation->EnablesHistory()) records_changes = true;
       operation->AddKeys(operation_keys);
     }
-    // A write may replace a key that has expired, which is a change of its own.
+    // Even a plain overwrite needs the old record if that may have expired, because the history must then show the
+    // expiry as a change of its own.
     const bool all_keys = records_changes && may_have_ttls_;
     loaded_bytes += next.reads.AddRequests(command->requests, all_keys) + AddTxnReads(*command, next.reads);
     next.commands.push_back(*std::move(command));
   }
-  if (next.commands.size() < entries.size()) {
-    const auto rest = entries.begin() + static_cast<std::ptrdiff_t>(next.commands.size());
-    committed_.emplace_front(rest, entries.end());
-    entries.erase(rest, entries.end());
-    collect_ticks_left_ = 0;  // the rest has waited already
-  }
-  for (const RowKey& key : operation_keys) next.reads.keys.try_emplace(key, 0);
-  // Checksums open their view only once, so it must not be refused. Nor is a membership change deferred: after damage,
-  // the store reads the stored members to decide whether it can be replaced.
-  next.batch.change.deferrable = leader && !ends && std::ranges::all_of(entries, [](const raft::EntryPtr& entry) {
-                                   return entry->kind == raft::EntryKind::kCommand;
-                                 });
-  if (const uint64_t done = std::exchange(next.batch.change.applied->partial_requests, 0); done > 0) {
-    next.batch.outcomes.emplace_back(done);
-    next.batch.change.deferrable = false;
-  }
-  next.evaluated = sealed();  // only the point moves
-  pending_ = std::move(next);
+  for (const RowKey& key : operation_keys) next.reads.keys.try_emplace(key, 0);  // no bytes of the value are needed
   return absl::OkStatus();
+}
+
+void ShardStateMachine::PutBackUndecodedEntries(Pending& next) {
+  std::vector<raft::EntryPtr>& entries = next.batch.entries;
+  if (Invariants::enabled()) CHECK(!next.commands.empty()) << "every batch makes progress";
+  if (next.commands.size() == entries.size()) return;
+  const auto rest = entries.begin() + static_cast<std::ptrdiff_t>(next.commands.size());
+  committed_.emplace_front(rest, entries.end());
+  entries.erase(rest, entries.end());
+  collect_ticks_left_ = 0;  // the rest has waited already
 }
 
 void ShardStateMachine::Evaluate() {
   EntryBatch& batch = pending_->batch;
+  if (Invariants::enabled()) {
+    CHECK_EQ(pending_->commands.size(), batch.entries.size());
+    CHECK(pending_->reads.keys.empty()) << "all rows that were asked for have been read";
+  }
   AppliedPoint& reached = *batch.change.applied;
   AnsweredRequests::Entry entry;
-  for (size_t& i = pending_->next_entry; i < batch.entries.size(); ++i) {
+  for (; pending_->next_entry < batch.entries.size(); ++pending_->next_entry) {
+    const size_t i = pending_->next_entry;
     LogCommand& command = pending_->commands[i];
     reached.clock = std::max(reached.clock, command.clock);
     locks_.SetClock(reached.clock);
     reached.scaled_limits |= command.scales_limits;
     entry = {batch.entries[i]->index, reached.clock};
-    if (batch.outcomes.size() == i) {
+    // The evaluation may resume in the middle of an entry, whose operations must not be applied again.
+    const bool begins_entry = batch.outcomes.size() == i;
+    if (begins_entry) {
       batch.outcomes.emplace_back();
       pending_->rewritten_bytes = 0;
-      for (const auto& operation : command.operations) {
-        const size_t first = batch.change.writes.size();
-        operation->SkipLockedRows(locks_);
-        operation->Apply(pending_->input.records, batch.change);
-        history_.Record(first, /*atomic=*/false, batch.change, batch.recorded);
-        operation->ApplyToHistory(history_, batch.change);
-        if (operation->CleansInheritance()) {
-          ApplyCleanupStep(std::move(pending_->input.cleanup_step).value(), locks_, batch.change);
-        }
-      }
+      ApplyOperations(command);
     }
-    for (auto& outcomes = batch.outcomes[i]; outcomes.size() < command.requests.size();) {
+    std::vector<std::vector<WriteOutcome>>& outcomes = batch.outcomes[i];
+    while (outcomes.size() < command.requests.size()) {
       WriteKeys& request = command.requests[outcomes.size()];
+      // Without a cut, the change could hold more values than the node has memory for.
       if (pending_->rewritten_bytes > kFullLoadBytes) return CutPart();
       Answer answer = AnswerRequest(request, entry);
-      if (!answer.has_value()) return;
+      if (!answer.has_value()) return;  // it has asked for more reads
       outcomes.push_back(*std::move(answer));
     }
+    // Replicas form different batches, so these two run after each entry. Otherwise their states would differ.
     answered_.Forget(entry.clock, ScaleAt(reached));
     history_.Trim(batch.change, ScaleAt(reached));
   }
@@ -240,16 +276,33 @@ void ShardStateMachine::Evaluate() {
   pending_->evaluated = true;
 }
 
+void ShardStateMachine::ApplyOperations(const LogCommand& command) {
+  EntryBatch& batch = pending_->batch;
+  for (const auto& operation : command.operations) {
+    const size_t first = batch.change.writes.size();
+    operation->SkipLockedRows(locks_);
+    operation->Apply(pending_->input.records, batch.change);
+    history_.Record(first, /*atomic=*/false, batch.change, batch.recorded);
+    operation->ApplyToHistory(history_, batch.change);
+    if (operation->CleansInheritance()) {
+      ApplyCleanupStep(std::move(pending_->input.cleanup_step).value(), locks_, batch.change);
+    }
+  }
+}
+
 ShardStateMachine::Answer ShardStateMachine::AnswerRequest(WriteKeys& request, AnsweredRequests::Entry entry) {
   const bool is_lock = request.Is(TxnPart::Phase::kLock);
   if (request.part != nullptr && !is_lock) return EndAttempt(*request.part, entry);
+  // A retried request must not take effect twice, so it gets the outcomes that Find puts into `answer`.
   Answer answer(std::in_place);
   if (request.id.given() && answered_.Find(request.id, entry.clock, *answer) != AnsweredRequests::Known::kNew)
     return answer;
   if (is_lock) return Lock(request);
+  // This outcome is not remembered, because the retry must be evaluated once the rows are unlocked.
   if (locks_.Blocks(request)) return OnlyProgress(TxnProgress::kBlocked);
   if (!LoadRewrittenValues(request)) return std::nullopt;
   answer = MayOverwrite(request) ? Overwrite(request) : EvaluateRequest(request);
+  // A request that only reads is safe to repeat, so it takes no space in the deduplication table.
   if (answer.has_value() && !IsReadOnly(request)) Remember(request.id, entry, *answer);
   return answer;
 }
@@ -291,8 +344,11 @@ bool ShardStateMachine::LoadRewrittenValues(const WriteKeys& request) {
     if (!write.keeps_value) continue;
     const std::optional<PartialRecord>& record = pending_->input.records[write.key];
     if (!record.has_value()) continue;
-    if (record->omitted_bytes > 0) pending_->reads.keys[write.key] = SIZE_MAX;
-    pending_->rewritten_bytes += record->omitted_bytes > 0 ? 0 : record->value.size();
+    if (record->omitted_bytes > 0) {
+      pending_->reads.keys[write.key] = SIZE_MAX;  // the whole value
+    } else {
+      pending_->rewritten_bytes += record->value.size();
+    }
   }
   return pending_->reads.keys.empty();
 }
@@ -305,12 +361,14 @@ void ShardStateMachine::CutPart() {
   part.change = std::exchange(batch.change, {.applied = batch.change.applied});
   part.recorded = std::exchange(batch.recorded, {});
   part.change.deferrable = false;
+  // The part ends within the entry, so its applied point is the entry before, plus a number of requests. After a
+  // restart, StartBatch continues from there.
   AppliedPoint& reached = *part.change.applied;
   reached.point.index = entry.index - 1;
   reached.point.term = i == 0 ? applied_.point.term : batch.entries[i - 1]->term;
   reached.partial_requests = batch.outcomes[i].size();
   FinishChange({entry.index, reached.clock}, part.change);
-  // The store will have these values, so they can be read again.
+  // Free the memory of the loaded values. The store will have them, so they can be read again.
   BatchReads needed;
   for (const LogCommand& command : pending_->commands) needed.AddRequests(command.requests, /*all_keys=*/false);
   for (auto& [key, record] : pending_->input.records) {
@@ -347,6 +405,7 @@ ShardStateMachine::Answer ShardStateMachine::EvaluateRequest(const WriteKeys& re
       is_transaction ? EvaluateTransaction(shard_, request, pending_->input.range_too_large, records, change,
                                            incomplete, others_hold)
                      : Judge(shard_, request, reached.clock, records, reached.revision, change.writes);
+  // The transaction returns values that were loaded only in part. It has changed nothing, and runs again with them.
   for (const RowKey& key : incomplete) pending_->reads.keys[key] = kMaxTxnResultBytes;
   if (!incomplete.empty()) return std::nullopt;
   history_.Record(first, is_transaction || request.all_or_none, change, pending_->batch.recorded);
@@ -356,7 +415,12 @@ ShardStateMachine::Answer ShardStateMachine::EvaluateRequest(const WriteKeys& re
 bool ShardStateMachine::Write(const StateChange& change, const raft::Raft& raft) {
   const absl::Status written = host_.disk.states.Apply(state_, change);
   if (written.ok()) {
-    defer_ticks_left_ = change.deferrable ? std::optional(defer_ticks_left_.value_or(kCollectTicks)) : std::nullopt;
+    if (!change.deferrable) {
+      defer_ticks_left_.reset();  // the store has written the deferred changes too
+    } else if (!defer_ticks_left_.has_value()) {
+      // Only the first deferred change starts the count, or steady writes would put off the deadline forever.
+      defer_ticks_left_ = kCollectTicks;
+    }
     return true;
   }
   // The store is behind with its flushes, or the disk is full. The log has the entries, so the next tick retries.
@@ -371,6 +435,9 @@ bool ShardStateMachine::Write(const StateChange& change, const raft::Raft& raft)
   return false;
 }
 
+// An empty change is not deferrable, so it makes the store write what it has deferred.
+bool ShardStateMachine::WriteDeferredChanges(const raft::Raft& raft) { return Write(StateChange{}, raft); }
+
 void ShardStateMachine::CheckInvariants(const AppliedPoint& next) const {
   CHECK(next.point.index >= applied_.point.index);
   CHECK_GE(next.revision, applied_.revision);
@@ -379,6 +446,9 @@ void ShardStateMachine::CheckInvariants(const AppliedPoint& next) const {
   CHECK(history.last >= applied_.history.last && history.trimmed >= applied_.history.trimmed);
   CHECK(!history.enabled || (history.trimmed <= history.mark && history.mark <= history.last));
   CHECK(!committed_.empty() || backlog_bytes_ == pending_->batch.bytes) << "applying everything ends the backlog";
+  if (pending_->evaluated && !sealed()) {
+    CHECK_EQ(pending_->batch.outcomes.size(), pending_->batch.entries.size()) << "each entry has its outcomes";
+  }
   locks_.CheckInvariants();
 }
 

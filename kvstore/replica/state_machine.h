@@ -1,5 +1,12 @@
 // Applies committed entries to the state store, in batches. For each batch it reads the records that the commands
 // depend on, evaluates the commands, and writes the result together with the applied index.
+//
+// ApplyNext takes a batch through these steps. It may return between any two, and the next call continues there.
+//
+//   1. Start     Take committed entries, decode them, and list the rows that they need (StartBatch).
+//   2. Read      Read those rows from memory. If they are not there, the caller runs DiskRead on another thread.
+//   3. Evaluate  Turn the commands into one StateChange. A request that needs more of a value goes back to step 2.
+//   4. Write     Pass the change to the store (WritePending). If the store refuses it, the next tick retries.
 #ifndef TROUPE_KVSTORE_REPLICA_STATE_MACHINE_H_
 #define TROUPE_KVSTORE_REPLICA_STATE_MACHINE_H_
 
@@ -91,19 +98,25 @@ class ShardStateMachine {
   bool backlogged() const { return backlog_bytes_ > host_.max_unapplied_bytes; }
 
  private:
+  // The batch that is being applied.
   struct Pending {
     EntryBatch batch;
     std::vector<LogCommand> commands;  // one per entry
     BatchReads reads;                  // what must be read before the evaluation can go on
     BatchInput input;                  // what has been read, as the evaluation has left it
-    size_t next_entry = 0;
-    size_t rewritten_bytes = 0;                     // the stored values that the current entry has put into the change
-    std::optional<EntryBatch> part = std::nullopt;  // to be written before the evaluation goes on
+    size_t next_entry = 0;       // where Evaluate continues; the number of that entry's outcomes tells at which request
+    size_t rewritten_bytes = 0;  // the stored values that the current entry has put into the change
+    std::optional<EntryBatch> part = std::nullopt;  // set by CutPart, and written before the evaluation goes on
     bool deletes_ranges = false;  // whether a command has a range delete, which looks at keys that it does not name
-    bool evaluated = false;
+    bool closed = false;          // whether the last entry allows no other after it: checksums, a seal or a cleanup
+    bool evaluated = false;       // whether `batch.change` is complete, so that only the write remains
   };
 
   absl::Status StartBatch(bool leader);
+  std::vector<raft::EntryPtr> TakeCommittedEntries();
+  // Decodes as many entries as may share a batch, which is at least one, and lists the rows that they need.
+  absl::Status DecodeEntries(Pending& next, bool leader);
+  void PutBackUndecodedEntries(Pending& next);
   void AddInput(BatchInput input);
   // The same on every replica, unlike that of the host.
   LimitScale ScaleAt(const AppliedPoint& point) const {
@@ -111,6 +124,7 @@ class ShardStateMachine {
   }
   // Stops at a request that needs more reads, or a part to be written.
   void Evaluate();
+  void ApplyOperations(const LogCommand& command);
   // Whether the values that the request writes again are loaded. If not, it arranges their reads.
   bool LoadRewrittenValues(const WriteKeys& request);
   // Ends the change before the next request. Only an entry of an older release rewrites enough for that.
@@ -137,7 +151,11 @@ class ShardStateMachine {
   // Returns the row's version.
   uint64_t WriteTxnRow(std::string key, std::optional<std::string> value);
 
+  // Writes the evaluated batch, or the part that was cut from it.
+  Step WritePending(const raft::Raft& raft);
+  // These two return whether the store has taken the write.
   bool Write(const StateChange& change, const raft::Raft& raft);
+  bool WriteDeferredChanges(const raft::Raft& raft);
   // When the pending change, which leads to `next`, has been written.
   void CheckInvariants(const AppliedPoint& next) const;
 
@@ -146,21 +164,28 @@ class ShardStateMachine {
   const ReplicaHost& host_;
   const ShardHistory history_;
   const TxnRows txn_rows_;
-  StateId state_;
-  AppliedPoint applied_;
+  StateId state_;         // the state in the store that reads and writes go to; FinishInstall replaces it
+  AppliedPoint applied_;  // how far that state has got; it advances only when the store has taken a change
+  // These two change during the evaluation, so they are ahead of `applied_` while a batch is pending.
   AnsweredRequests answered_;
   LockTable locks_;
   LockTable snapshot_locks_;  // from BeginInstall to FinishInstall
+  // False only if no key has a TTL, which spares plain overwrites a read. The first write with a TTL sets it, and only
+  // SetEarliestExpiry clears it.
   bool may_have_ttls_ = true;
 
+  // The committed entries that are in no batch yet, in log order and grouped as they came. No group is empty.
   std::deque<std::vector<raft::EntryPtr>> committed_;
-  size_t backlog_bytes_ = 0;
+  size_t backlog_bytes_ = 0;  // the size of those entries and of the pending batch
+  // How much longer entries that are not urgent are collected. Each batch restarts the count.
   int collect_ticks_left_ = 0;
+  // How much longer the store may keep deferred changes. The first deferrable change starts the count, and any other
+  // write ends it.
   std::optional<int> defer_ticks_left_;
-  std::optional<Pending> pending_;
-  int pauses_ = 0;
-  bool reading_ = false;  // whether a disk read is running
-  bool stalled_ = false;  // whether the store has refused a write since the last tick
+  std::optional<Pending> pending_;  // from StartBatch until the batch is written, or a snapshot replaces it
+  int pauses_ = 0;                  // the calls of Pause that have had no Resume yet
+  bool reading_ = false;            // whether a disk read is running, from kNeedsDiskRead to OnDiskRead
+  bool stalled_ = false;            // whether the store has refused a write since the last tick
 };
 
 }  // namespace troupe::replica

@@ -27,10 +27,11 @@ namespace {
 constexpr size_t kMaxCommandBytes = 1 << 20;
 // Roughly what deduplication keeps per write, so that many small writes are not counted as free.
 constexpr size_t kBytesPerOutcome = 64;
+// The sizes that separate the classes of ordinary writes (write_bytes.h).
 constexpr size_t kMaxTinyWriteBytes = 512;
 constexpr size_t kMaxSmallWriteBytes = 8 << 10;
 constexpr size_t kMaxMediumWriteBytes = 128 << 10;
-// Holders renew with two thirds of the TTL left, so a shorter wait does not matter.
+// The holder of a lease renews it with two thirds of the TTL left, so a shorter wait does not endanger the lease.
 constexpr Duration kHarmlessRenewalDelay = absl::Milliseconds(600);
 
 WriteClass ClassOfSize(size_t bytes) {
@@ -41,8 +42,16 @@ WriteClass ClassOfSize(size_t bytes) {
 
 // By how many quarters a write may exceed the limits of a paced queue. Each class has space beyond the next larger one.
 size_t ExtraQuartersFor(size_t bytes) {
-  const WriteClass kind = ClassOfSize(bytes);
-  return kind == WriteClass::kLarge ? 0 : static_cast<size_t>(WriteClass::kMedium) + 1 - static_cast<size_t>(kind);
+  switch (ClassOfSize(bytes)) {
+    case WriteClass::kTiny:
+      return 3;
+    case WriteClass::kSmall:
+      return 2;
+    case WriteClass::kMedium:
+      return 1;
+    default:
+      return 0;
+  }
 }
 
 absl::Status ReturnedByPacing(ShardId shard) {
@@ -53,19 +62,23 @@ absl::Status ReturnedByPacing(ShardId shard) {
 
 }  // namespace
 
-// The writes that one call of Propose has left in the queue, and which later ones must stay behind them.
+// The writes that one call of Propose has left in the queue. It decides which later writes must stay behind them. It
+// points into `waiting_`, which must not be rearranged while it is in use.
 class ProposalQueue::HeldWrites {
  public:
   void Add(const Waiting& waiting) { unindexed_.push_back(&waiting.write); }
 
+  // Whether `later` depends on a held write, and so must not pass it.
   bool Block(const Waiting& later) {
     // Most calls of Propose find no write with credit, so the keys are indexed only now.
     for (const WriteKeys* request : unindexed_) Index(*request);
     unindexed_.clear();
     if (names_.empty()) return false;
     const WriteKeys& request = later.write;
-    // ParkedWrites lets a waiter go as soon as the end of its blocker is queued.
+    // ParkedWrites lets a waiter go as soon as the end of its blocker is queued. If the waiter passed that end, it
+    // would find its rows still locked.
     if (has_end_ && !later.may_overtake) return true;
+    // The phases of one attempt keep their order.
     if (request.part != nullptr && names_.contains(request.part->attempt)) return true;
     if (has_actor_commit_ && IsActorBarrier(request)) return true;
     return std::ranges::any_of(request.writes, [this](const WriteKey& step) { return NamesHeldKey(step); });
@@ -96,11 +109,11 @@ class ProposalQueue::HeldWrites {
     return std::ranges::any_of(names_, [&](std::string_view name) { return name.starts_with(step.key); });
   }
 
-  std::vector<const WriteKeys*> unindexed_;
+  std::vector<const WriteKeys*> unindexed_;     // held writes that the fields below do not cover yet
   std::unordered_set<std::string_view> names_;  // of keys and attempts; a chance match only keeps a write in order
   std::vector<std::string_view> prefixes_;      // of range deletes
-  bool has_end_ = false;                        // of a transaction
-  bool has_actor_commit_ = false;
+  bool has_end_ = false;                        // whether a Commit, Finish or Release is held
+  bool has_actor_commit_ = false;               // whether a write of an actor's row is held
 };
 
 WriteClass ProposalQueue::Waiting::write_class() const {
@@ -136,33 +149,50 @@ std::vector<ProposalQueue::Waiting>::iterator ProposalQueue::PositionFor(Precede
   if (precedence == Precedence::kOrdinary) return waiting_.end();
   const auto stays_ahead = [precedence](const Waiting& other) { return other.precedence >= precedence; };
   if (precedence == Precedence::kUrgent) return std::ranges::partition_point(waiting_, stays_ahead);
+  // A large commit lets as many bytes of ordinary writes go first, or busy keyspaces would starve those.
   auto position = std::find_if(waiting_.rbegin(), waiting_.rend(), stays_ahead).base();
-  for (size_t yielded = 0; yielded < bytes && position != waiting_.end(); ++position) yielded += position->cost.bytes;
+  size_t yielded_bytes = 0;
+  while (yielded_bytes < bytes && position != waiting_.end()) {
+    yielded_bytes += position->cost.bytes;
+    ++position;
+  }
   return position;
 }
 
-bool ProposalQueue::Fits(size_t bytes, size_t factor) const {
-  // Held writes fill the queue, and must not keep out the smaller ones that could pass them.
-  const size_t quarters = 4 * factor + (paced_ && factor == 1 ? ExtraQuartersFor(bytes) : 0);
-  return 4 * waiting_.size() < quarters * kMaxWaitingWrites * scale_.requests &&
-         4 * (waiting_bytes_ + bytes) <= quarters * kMaxWaitingWriteBytes * scale_.memory;
+// A full queue must still admit the writes that others wait for. Otherwise a flood of sets would let leases expire, and
+// keep transactions from releasing their locks. So each kind of write may fill the queue further than the one below.
+size_t ProposalQueue::LimitMultipleFor(const WriteKeys& write, Precedence precedence) {
+  // A Commit, Finish or Release has no writes of its own.
+  const bool ends_transaction = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
+  if (ends_transaction) return kUnlockingLimitMultiple;
+  if (precedence == Precedence::kUrgent) return kUrgentLimitMultiple;
+  if (precedence == Precedence::kAlternating) return kAlternatingLimitMultiple;
+  return kOrdinaryLimitMultiple;
 }
 
-void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim,
-                        const WriteKeys* intent, bool may_overtake) {
+bool ProposalQueue::Fits(size_t bytes, size_t limit_multiple) const {
+  constexpr size_t kQuartersPerLimit = 4;
+  size_t quarters = kQuartersPerLimit * limit_multiple;
+  // Held writes fill the queue, and must not keep out the smaller ones that could pass them.
+  if (paced_ && limit_multiple == kOrdinaryLimitMultiple) quarters += ExtraQuartersFor(bytes);
+  return kQuartersPerLimit * waiting_.size() < quarters * kMaxWaitingWrites * scale_.requests &&
+         kQuartersPerLimit * (waiting_bytes_ + bytes) <= quarters * kMaxWaitingWriteBytes * scale_.memory;
+}
+
+void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, ClaimGuard claim, const WriteKeys* intent,
+                        bool may_overtake) {
   if (absl::Status fits = CheckEntrySize(write); !fits.ok()) return reply(std::move(fits));
   const bool runs_intent = write.Is(TxnPart::Phase::kCommit) || write.Is(TxnPart::Phase::kFinish);
   Cost cost = CostOf(intent != nullptr ? *intent : write);
-  cost.alone |= runs_intent && intent == nullptr;
-  // What ends a transaction has a reserve, because other requests wait for it.
-  const bool unlocks = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
+  // The cost of an unknown intent could be anything, so no other write may add to its entry.
+  if (runs_intent && intent == nullptr) cost.alone = true;
+  // A write that overtook the request that unlocks its rows would be blocked again each time.
   Precedence precedence = may_overtake ? PrecedenceOf(write, cost.bytes) : Precedence::kOrdinary;
   // Behind paced writes, a transaction would keep its keys locked for seconds, in other shards too.
   if (paced_ && intent != nullptr && cost.bytes <= kMaxUrgentBytes) precedence = Precedence::kUrgent;
-  const size_t factor = 1 + static_cast<size_t>(precedence);  // each has a reserve beyond the one below
   kQueuedWrites.Report(waiting_.size(), kMaxWaitingWrites * scale_.requests, shard_);
   kQueuedWrites.Report(waiting_bytes_ + cost.bytes, kMaxWaitingWriteBytes * scale_.memory, shard_);
-  if (!Fits(cost.bytes, unlocks ? 4 : factor)) return reply(BusyError(shard_));
+  if (!Fits(cost.bytes, LimitMultipleFor(write, precedence))) return reply(BusyError(shard_));
   waiting_bytes_ += cost.bytes;
   const auto position = PositionFor(precedence, cost.bytes);
   waiting_.insert(position, {{std::move(reply), std::move(claim)}, std::move(write), cost, precedence, may_overtake});
@@ -171,36 +201,37 @@ void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_
 WriteBytes ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged,
                                   const WriteBytes& allowance) {
   paced_ = false;
-  // A write whose caller has given up must not take effect later.
-  std::erase_if(waiting_, [this](const Waiting& waiting) {
-    if (waiting.reply.awaited()) return false;
-    waiting_bytes_ -= waiting.cost.bytes;
-    return true;
-  });
+  DropAbandonedWrites();
   if (raft.role() != raft::Role::kLeader) {
+    // While no leader is known, the writes wait, because this replica may win the election.
     if (!waiting_.empty() && raft.leader() != raft::kNobody) RejectWaiting(NotLeaderError(shard_));
     return {};
   }
   WriteBytes used;
   HeldWrites held;
-  for (size_t next = 0; next < waiting_.size() && !backlogged;) {
+  size_t next = 0;
+  while (next < waiting_.size() && !backlogged) {
+    // The entry is charged to a copy, so that it costs no credit if Raft refuses it.
     WriteBytes with_entry = used;
     const std::vector<Waiting*> entry = ChooseEntry(next, held, with_entry, allowance, now);
     if (entry.empty()) break;
-    std::vector<const WriteKeys*> command(entry.size());
-    std::ranges::transform(entry, command.begin(), [](const Waiting* waiting) { return &waiting->write; });
-    const bool scales_limits = scales_replicated_limits_ != nullptr && *scales_replicated_limits_;
-    const raft::Proposed proposed = raft.Propose(EncodeCommand(clock.Now(now), command, scales_limits));
+    const raft::Proposed proposed = ProposeEntry(raft, entry, clock, now);
     // Too much is uncommitted, or leadership is being transferred. The writes wait.
     if (proposed.refusal != raft::Refusal::kNone) break;
     used = with_entry;
     MarkProposed(entry, proposed);
   }
-  std::erase_if(waiting_, [this](const Waiting& waiting) {
-    if (waiting.leaves) waiting_bytes_ -= waiting.cost.bytes;
-    return waiting.leaves;
-  });
+  RemoveLeavingWrites();
   return used;
+}
+
+// A write whose caller has given up must not take effect later.
+void ProposalQueue::DropAbandonedWrites() {
+  std::erase_if(waiting_, [this](const Waiting& waiting) {
+    if (waiting.reply.awaited()) return false;
+    waiting_bytes_ -= waiting.cost.bytes;
+    return true;
+  });
 }
 
 std::vector<ProposalQueue::Waiting*> ProposalQueue::ChooseEntry(size_t& next, HeldWrites& held, WriteBytes& used,
@@ -214,6 +245,7 @@ std::vector<ProposalQueue::Waiting*> ProposalQueue::ChooseEntry(size_t& next, He
     if (!HasCredit(kind, used, allowance) || held.Block(waiting)) {
       paced_ = true;
       if (kind == WriteClass::kKeyspace) {
+        // A keyspace has one commit in flight, so holding this one would hold up the keyspace's renewals too.
         waiting.reply(ReturnedByPacing(shard_));
         waiting.leaves = true;
       } else {
@@ -223,13 +255,24 @@ std::vector<ProposalQueue::Waiting*> ProposalQueue::ChooseEntry(size_t& next, He
       continue;
     }
     const bool full = sum.alone || sum.result_bytes >= kMaxCommandBytes || sum.loaded_bytes >= kFullLoadBytes;
+    // The first write is always taken, or one that exceeds a limit by itself would never be proposed.
     if (!entry.empty() && (cost.alone || full || sum.bytes + cost.bytes > kMaxCommandBytes)) break;
     Charge(kind, cost.bytes, used, allowance);
-    sum = {sum.bytes + cost.bytes, sum.loaded_bytes + cost.loaded_bytes, sum.result_bytes + cost.result_bytes,
-           cost.alone};
+    sum.bytes += cost.bytes;
+    sum.loaded_bytes += cost.loaded_bytes;
+    sum.result_bytes += cost.result_bytes;
+    sum.alone = cost.alone;
     entry.push_back(&waiting);
   }
   return entry;
+}
+
+raft::Proposed ProposalQueue::ProposeEntry(raft::Raft& raft, const std::vector<Waiting*>& entry,
+                                           const ShardClock& clock, Instant now) const {
+  std::vector<const WriteKeys*> command(entry.size());
+  std::ranges::transform(entry, command.begin(), [](const Waiting* waiting) { return &waiting->write; });
+  const bool scales_limits = scales_replicated_limits_ != nullptr && *scales_replicated_limits_;
+  return raft.Propose(EncodeCommand(clock.Now(now), command, scales_limits));
 }
 
 void ProposalQueue::MarkProposed(const std::vector<Waiting*>& entry, const raft::Proposed& proposed) {
@@ -245,52 +288,70 @@ void ProposalQueue::MarkProposed(const std::vector<Waiting*>& entry, const raft:
   }
 }
 
+void ProposalQueue::RemoveLeavingWrites() {
+  std::erase_if(waiting_, [this](const Waiting& waiting) {
+    if (waiting.leaves) waiting_bytes_ -= waiting.cost.bytes;
+    return waiting.leaves;
+  });
+}
+
 void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
                              const std::vector<std::vector<Outcomes>>& outcomes) {
   if (entries.empty()) return;
-  const auto reject = [this](std::vector<Proposal>& proposals) {
-    for (Proposal& proposal : proposals) {
-      proposal.reply(absl::UnavailableError(
-          absl::StrCat("another leader took over ", ShardName(shard_), " first; nothing was done")));
-    }
-  };
   for (size_t i = 0; i < entries.size() && !proposed_.empty(); ++i) {
     const raft::Entry& entry = *entries[i];
     // This replica may have proposed at this index in several terms. At most one of those entries was committed.
     while (!proposed_.empty() && proposed_.begin()->first.first <= entry.index) {
       auto proposal = proposed_.extract(proposed_.begin());
       const bool committed = proposal.key() == std::pair(entry.index, entry.term);
-      if (!committed) reject(proposal.mapped());
-      for (size_t k = 0; committed && k < proposal.mapped().size(); ++k) {
-        Reply<Outcomes>& reply = proposal.mapped()[k].reply;
-        const Outcomes& answer = outcomes[i].at(k);
-        if (answer.empty()) {
-          reply(absl::AlreadyExistsError("this request ID was already acknowledged"));
-        } else if (answer.front().progress == TxnProgress::kBlocked) {
-          // The leader did not foresee that lock, as after an election. The router's retry waits in ParkedWrites.
-          reply(absl::UnavailableError("a key is locked by a transaction; nothing was done"));
-        } else {
-          reply(answer);
-        }
+      if (committed) {
+        ReplyWithOutcomes(proposal.mapped(), outcomes[i]);
+      } else {
+        RejectSuperseded(proposal.mapped());
       }
     }
   }
   // Terms never decrease along a log, so a proposal of an earlier term can no longer commit.
   for (auto proposal = proposed_.begin(); proposal != proposed_.end();) {
     const auto next = std::next(proposal);
-    if (proposal->first.second < entries.back()->term) reject(proposed_.extract(proposal).mapped());
+    const raft::Term proposed_in = proposal->first.second;
+    if (proposed_in < entries.back()->term) RejectSuperseded(proposed_.extract(proposal).mapped());
     proposal = next;
   }
 }
 
+void ProposalQueue::ReplyWithOutcomes(std::vector<Proposal>& proposals, const std::vector<Outcomes>& outcomes) {
+  for (size_t i = 0; i < proposals.size(); ++i) {
+    Reply<Outcomes>& reply = proposals[i].reply;
+    const Outcomes& answer = outcomes.at(i);
+    if (answer.empty()) {
+      // The request is a duplicate. Its outcomes were dropped when the client acknowledged them.
+      reply(absl::AlreadyExistsError("this request ID was already acknowledged"));
+    } else if (answer.front().progress == TxnProgress::kBlocked) {
+      // The leader did not foresee that lock, as after an election. The router's retry waits in ParkedWrites.
+      reply(absl::UnavailableError("a key is locked by a transaction; nothing was done"));
+    } else {
+      reply(answer);
+    }
+  }
+}
+
+void ProposalQueue::RejectSuperseded(std::vector<Proposal>& proposals) const {
+  for (Proposal& proposal : proposals) {
+    proposal.reply(absl::UnavailableError(
+        absl::StrCat("another leader took over ", ShardName(shard_), " first; nothing was done")));
+  }
+}
+
 bool ProposalQueue::DelaysRenewals(Instant now) const {
-  return paced_ && std::ranges::any_of(waiting_, [now](const Waiting& waiting) {
-           if (waiting.precedence != Precedence::kUrgent || waiting.held_since == Instant::Never()) return false;
-           if (now - waiting.held_since < kHarmlessRenewalDelay && !IsNearDeadline(waiting.reply, now)) return false;
-           // A commit of only the head may be the fence that an earlier report has caused.
-           const std::vector<WriteKey>& writes = waiting.write.writes;
-           return RenewsLeases(waiting.write) || (writes.size() > 1 && writes.front().kind == SystemKind::kEtcd);
-         });
+  if (!paced_) return false;
+  return std::ranges::any_of(waiting_, [now](const Waiting& waiting) {
+    if (waiting.precedence != Precedence::kUrgent || waiting.held_since == Instant::Never()) return false;
+    if (now - waiting.held_since < kHarmlessRenewalDelay && !IsNearDeadline(waiting.reply, now)) return false;
+    // A keyspace's commit of only its head does not count: it may be the fence that an earlier report has caused.
+    const std::vector<WriteKey>& writes = waiting.write.writes;
+    return RenewsLeases(waiting.write) || (writes.size() > 1 && writes.front().kind == SystemKind::kEtcd);
+  });
 }
 
 void ProposalQueue::RejectWaiting(const absl::Status& error) {
@@ -318,6 +379,9 @@ void ProposalQueue::CheckInvariants() const {
   size_t bytes = 0;
   for (const Waiting& waiting : waiting_) bytes += waiting.cost.bytes;
   CHECK_EQ(waiting_bytes_, bytes);
+  CHECK(std::ranges::none_of(waiting_, &Waiting::leaves)) << "no write is proposed twice";
+  const auto is_urgent = [](const Waiting& waiting) { return waiting.precedence == Precedence::kUrgent; };
+  CHECK(std::ranges::is_partitioned(waiting_, is_urgent)) << "PositionFor needs the urgent writes at the front";
 }
 
 }  // namespace troupe::replica

@@ -49,6 +49,8 @@ inline bool IsReturnedByPacing(const absl::Status& error) {
 class ProposalQueue {
  public:
   using Outcomes = std::vector<WriteOutcome>;
+  // Stands for what ParkedWrites has reserved for a write, such as the rows of a Lock. Destroying it releases that.
+  using ClaimGuard = std::shared_ptr<void>;
 
   // ReplicaHost explains the arguments.
   explicit ProposalQueue(ShardId shard, Tracer* tracer = nullptr, LimitScale scale = {},
@@ -57,9 +59,9 @@ class ProposalQueue {
 
   // Rejects the write if the queue is full. `claim` is kept until the write is answered. `intent` has the steps that a
   // Commit or Finish will run, if they are known. A write `may_overtake` if it needs no queued one to unlock its rows.
-  void Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim = nullptr,
-           const WriteKeys* intent = nullptr, bool may_overtake = false);
-  bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), /*factor=*/1); }
+  void Add(WriteKeys&& write, Reply<Outcomes>&& reply, ClaimGuard claim = nullptr, const WriteKeys* intent = nullptr,
+           bool may_overtake = false);
+  bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), kOrdinaryLimitMultiple); }
   // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
   // leader is known, they keep waiting. They also wait once their part of `allowance` is used up. Returns what was
   // used.
@@ -85,25 +87,36 @@ class ProposalQueue {
   void CheckInvariants() const;
 
  private:
-  enum class Precedence { kOrdinary, kAlternating, kUrgent };
+  // Where a write enters the queue. The values are in ascending order.
+  enum class Precedence {
+    kOrdinary,     // at the end
+    kAlternating,  // a keyspace's large commit: after as many bytes of ordinary writes as it has itself
+    kUrgent,       // before all that are not urgent
+  };
+  // Up to which multiple of the queue's limits a write is admitted.
+  static constexpr size_t kOrdinaryLimitMultiple = 1;
+  static constexpr size_t kAlternatingLimitMultiple = 2;
+  static constexpr size_t kUrgentLimitMultiple = 3;
+  static constexpr size_t kUnlockingLimitMultiple = 4;
+
   // What a request adds to its entry.
   struct Cost {
-    size_t bytes = 0;
-    size_t loaded_bytes = 0;
-    size_t result_bytes = 0;
-    bool alone = false;
+    size_t bytes = 0;         // RequestBytes
+    size_t loaded_bytes = 0;  // the most of stored values that each replica loads to evaluate it
+    size_t result_bytes = 0;  // the most that its reads return
+    bool alone = false;       // whether it needs an entry of its own
   };
   struct Proposal {
     Reply<Outcomes> reply;
-    std::shared_ptr<void> claim;
+    ClaimGuard claim;
   };
   struct Waiting : Proposal {
     WriteKeys write;
     Cost cost;
     Precedence precedence = Precedence::kOrdinary;
-    bool may_overtake = false;
-    bool leaves = false;  // Propose has taken its reply
-    Instant held_since = Instant::Never();
+    bool may_overtake = false;              // as given to Add
+    bool leaves = false;                    // Propose has taken its reply, and removes it before returning
+    Instant held_since = Instant::Never();  // when pacing first held it back
 
     WriteClass write_class() const;
   };
@@ -112,21 +125,32 @@ class ProposalQueue {
   static Cost CostOf(const WriteKeys& steps);
   static Precedence PrecedenceOf(const WriteKeys& request, size_t bytes);
   std::vector<Waiting>::iterator PositionFor(Precedence precedence, size_t bytes);
-  bool Fits(size_t bytes, size_t factor) const;
+  static size_t LimitMultipleFor(const WriteKeys& write, Precedence precedence);
+  bool Fits(size_t bytes, size_t limit_multiple) const;
+  void DropAbandonedWrites();
   // Returns the writes of the next entry, from `next` on, and charges them to `used`. Advances `next` past them and
   // past the writes that are held.
   std::vector<Waiting*> ChooseEntry(size_t& next, HeldWrites& held, WriteBytes& used, const WriteBytes& allowance,
                                     Instant now);
+  raft::Proposed ProposeEntry(raft::Raft& raft, const std::vector<Waiting*>& entry, const ShardClock& clock,
+                              Instant now) const;
   void MarkProposed(const std::vector<Waiting*>& entry, const raft::Proposed& proposed);
+  void RemoveLeavingWrites();
+  // `outcomes` has one element for each of the proposals of the committed entry.
+  static void ReplyWithOutcomes(std::vector<Proposal>& proposals, const std::vector<Outcomes>& outcomes);
+  // For the proposals of an entry that can never commit.
+  void RejectSuperseded(std::vector<Proposal>& proposals) const;
 
   const ShardId shard_;
   Tracer* const tracer_;
   const LimitScale scale_;
   const std::atomic<bool>* const scales_replicated_limits_;
+  // The writes that are not in the log yet, in the order in which they will be proposed. The urgent ones come first.
   std::vector<Waiting> waiting_;
-  size_t waiting_bytes_ = 0;
-  bool paced_ = false;
-  // Keyed by index and term, because a later leader's entry may take the same index.
+  size_t waiting_bytes_ = 0;  // the sum of their Cost::bytes
+  bool paced_ = false;        // each Propose clears it, and sets it again if it holds or returns a write
+  // The callers of each proposed entry, in the order of its requests, until applied entries decide its fate. The key
+  // is the index and the term, because a later leader's entry may take the same index.
   std::map<std::pair<raft::LogIndex, raft::Term>, std::vector<Proposal>> proposed_;
 };
 

@@ -1,6 +1,9 @@
 // Parks the writes that name a locked row at the leader, and passes all others on to the ProposalQueue. Waiting thus
 // costs no log entries. The state machine checks the locks again, so safety does not depend on this class.
 //
+// A request is a plain write, a Lock, or an end: the Commit, Finish or Release of a transaction's attempt (TxnPart).
+// An end never waits. A holder is an attempt whose Lock has been applied.
+//
 //   Order:     a Lock waits behind the older requests that it conflicts with. Other requests hold nothing, so they pass
 //              whenever their rows are free. They get an age when they arrive, and become the oldest after
 //              kPatienceWithHolders.
@@ -51,7 +54,7 @@ class ParkedWrites {
   void AskToYield(const Intent& holder);
   void RejectAll(const absl::Status& error);
 
-  // While it is set, all holders are asked to yield, and no Lock passes. Those without an age get kBusy.
+  // While it is set, all holders are asked to yield, and no new Lock passes. Locks without an age get kBusy.
   void set_draining(bool draining);
   // Whether no Lock is on its way through the log.
   bool has_no_claims() const { return claims_->locking.empty(); }
@@ -60,19 +63,29 @@ class ParkedWrites {
 
  private:
   using Entry = WaitQueue::Entry;
-  // What has passed and is not answered yet. It may outlive this object.
+  using ClaimGuard = ProposalQueue::ClaimGuard;
+  enum class WaiterKind { kPlainWrite, kLock };
+  // The Locks and ends that have passed and are not answered yet, so that the lock table does not show them. Their
+  // ClaimGuards remove them, and may outlive this object.
   struct Claims {
     std::multimap<RowKey, bool> rows;    // those of the Locks, and whether each is shared
     std::multiset<std::string> locking;  // their attempts
-    size_t bytes = 0;
-    std::multiset<std::string> ending;  // the attempts with a Commit, Finish or Release
-    bool changed = false;               // whether Wake has a reason to look again
+    size_t bytes = 0;                    // the sum of their IntentBytes
+    std::multiset<std::string> ending;   // the attempts with a Commit, Finish or Release
+    bool changed = false;                // whether Wake has a reason to look again, other than the lock table
   };
 
+  Entry MakeWaiter(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now);
   void AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply);
+  // Dismisses the waiting Locks that this Release cancels. Returns whether there were any.
+  bool CancelWaitingLocks(const TxnPart& release);
+  // A waiter is parked in `queue_`, passed on to the ProposalQueue, or dismissed with an answer.
   void Park(const Entry& waiter, Instant now);
   void Pass(const Entry& waiter);
   void Dismiss(const Entry& waiter, const absl::StatusOr<Outcomes>& answer);
+  // Passes the waiters of this kind that need not wait, the oldest first, and raises `longest_turn` to the longest time
+  // that one has spent at the front. Returns false if it stopped because the ProposalQueue is full.
+  bool PassUnblocked(WaiterKind kind, Instant now, Duration& longest_turn);
   // Calls `leaves` with each waiter, the oldest first. Returns whether any has left.
   bool DismissIf(absl::FunctionRef<bool(LockWaiter&)> leaves, const absl::StatusOr<Outcomes>& answer);
 
@@ -80,12 +93,15 @@ class ParkedWrites {
   bool MustWait(const Entry& waiter, Instant now);
   bool WaitsForHolders(const Entry& waiter, Instant now);
   bool WaitsForSpace(const Entry& lock);
+  // Whether the request conflicts with a Lock that is on its way through the log.
   bool IsClaimed(const WriteKeys& request) const;
   bool IsEnding(const Intent& holder) const { return claims_->ending.contains(holder.lock.part->attempt); }
   bool CannotExpectTurn(const LockWaiter& waiter, Instant now) const;
+  void AskHoldersOfExpiredKeysToYield(Instant now);
   void PromoteOverdue(Instant now);
   void RefuseBacklog(Instant now);
-  std::shared_ptr<void> Claim(const WriteKeys& lock);
+  ClaimGuard ClaimRows(const WriteKeys& lock);
+  ClaimGuard ClaimEnd(const std::string& attempt);
 
   const ShardId shard_;
   const ReplicaHost& host_;
@@ -94,12 +110,13 @@ class ParkedWrites {
   ProposalQueue& proposals_;
   const std::shared_ptr<Claims> claims_ = std::make_shared<Claims>();
   WaitQueue queue_;
-  std::weak_ptr<LockWaiter> lacks_space_;  // the oldest Lock whose intent does not fit
-  std::set<std::string> asked_;            // the attempts that were asked to yield
-  Instant asks_again_;
-  uint64_t arrivals_ = 0;
-  uint64_t woken_at_ = 0;  // LockTable::changes at the last Wake
-  bool draining_ = false;
+  // The oldest Lock whose intent does not fit into the lock table. Younger Locks wait behind it. Wake resets it.
+  std::weak_ptr<LockWaiter> lacks_space_;
+  std::set<std::string> asked_;  // the attempts that were asked to yield, and are not asked again for now
+  Instant asks_again_;           // when Tick next clears `asked_`
+  uint64_t arrivals_ = 0;        // counts the waiters, to order those of equal age
+  uint64_t woken_at_ = 0;        // LockTable::changes at the last Wake
+  bool draining_ = false;        // set while a barrier needs the shard free of locks (barrier.h)
 };
 
 }  // namespace troupe::replica

@@ -1,7 +1,6 @@
 #include "kvstore/watch/watch_hub.h"
 
 #include <algorithm>
-#include <array>
 #include <span>
 #include <string>
 #include <utility>
@@ -14,15 +13,17 @@
 namespace troupe {
 namespace {
 
-// Beyond the time that a poll may wait.
+// How long a shard may take to answer a read. A poll gets this in addition to the time that it may wait for changes.
 constexpr Duration kShardReadTimeout = absl::Seconds(3);
+// A watch that a shard keeps waiting for so long is ended, so that its caller can resume it on another node.
 constexpr Duration kMaxShardSilence = absl::Seconds(15);
 // When memory is short, a caller that has not been ready for so long loses its queue.
 constexpr Duration kStalledAfter = absl::Seconds(1);
-// Far less than a shard retains of its history.
+// A page that was read ahead is read again after this time, which is far less than a shard retains of its history.
 constexpr Duration kMaxReadAheadAge = absl::Seconds(30);
-// Bounds one Flush to a few milliseconds. A message costs as much as so many bytes of events.
+// Bounds one Flush to a few milliseconds.
 constexpr size_t kBytesPerFlush = 2 << 20;
+// Sending a message costs as much as so many bytes of events in it.
 constexpr size_t kBytesPerMessage = 8 << 10;
 constexpr Capacity kWatchedShards{.what = "shards that watches cover",
                                   .remedy = "watch prefixes with a {tag}, or spread the watches over more nodes"};
@@ -93,9 +94,13 @@ void WatchHub::FollowSplits(Instant now) {
   const int size = host_.map().size();
   if (shards_.empty() || size <= map_.size()) return;
   while (map_.size() < size) SplitNext(now);
+  SubscribeEarlyWatchers(size, now);
+}
+
+void WatchHub::SubscribeEarlyWatchers(int map_size, Instant now) {
   for (auto next = early_.begin(); next != early_.end();) {
     const auto early = next++;
-    if (early->second.spec.scope.map.size() > size) continue;
+    if (early->second.spec.scope.map.size() > map_size) continue;
     Subscribe(early->first, std::move(early->second.spec), std::move(early->second.caller), now);
     early_.erase(early);
   }
@@ -110,13 +115,15 @@ void WatchHub::SplitNext(Instant now) {
   const ShardId parent = map_.next_to_split();
   const ShardFeed inherited = std::exchange(shards_[parent], {}).feed.ForChild();
   map_ = map_.WithSize(map_.size() + 1);
-  shards_.resize(map_.end(), {inherited, {}});
+  // The two children have the next IDs, so they are the elements that this adds.
+  shards_.resize(map_.end(), {.feed = inherited, .index = {}});
   for (auto& [id, watcher] : watchers_) {
     const WatchScope& scope = watcher.tracker.scope();
     const bool affected = scope.Contains(parent);
-    watcher.tracker.FollowSplits(map_);
+    watcher.tracker.FollowSplits(map_);  // from here on, `scope` has the children instead of the parent
     if (!affected) continue;
     if (scope.slot.has_value()) {
+      // The parent's index is gone, so the watcher enters that of the child with its slot.
       IndexOf(scope).Add(scope.filter, id, &watcher);
     } else {
       ++watched_shards_;
@@ -156,22 +163,31 @@ void WatchHub::EndAll(const absl::Status& status) {
 
 void WatchHub::Schedule(WatchSubscriber& watcher, Instant now) {
   if (!watcher.CanSend()) return;
-  if (watcher.HasNews(now) && !std::exchange(watcher.awaits_send, true)) {
-    watcher.paced ? pacer_.Hold(watcher.id) : to_send_.push_back(watcher.id);
+  if (watcher.HasNews(now) && !watcher.awaits_send) {
+    watcher.awaits_send = true;
+    if (watcher.paced) {
+      pacer_.Hold(watcher.id);
+    } else {
+      to_send_.push_back(watcher.id);
+    }
   }
-  if (watcher.tracker.lags() && !watcher.backing_off && !std::exchange(watcher.awaits_read, true)) {
+  if (watcher.tracker.lags() && !watcher.backing_off && !watcher.awaits_read) {
+    watcher.awaits_read = true;
     to_catch_up_.push_back(watcher.id);
   }
 }
 
 std::optional<ShardId> WatchHub::OverdueShard(const WatchSubscriber& watcher, const std::vector<ShardId>& silent,
                                               Instant now) {
+  // A new watcher gets the full time, even if the shard was silent before it arrived.
   if (now < watcher.arrived_at + kMaxShardSilence) return std::nullopt;
   const WatchScope& scope = watcher.tracker.scope();
   for (const ShardId shard : silent) {
     if (scope.Contains(shard)) return shard;
   }
-  for (ShardId shard = scope.first_shard; watcher.tracker.waits() && shard < scope.end_shard; ++shard) {
+  // A shard may answer polls, and still fail the read of its position that the watcher waits for.
+  if (!watcher.tracker.waits()) return std::nullopt;
+  for (ShardId shard = scope.first_shard; shard < scope.end_shard; ++shard) {
     if (watcher.tracker.IsWaiting(shard)) return shard;
   }
   return std::nullopt;
@@ -179,36 +195,44 @@ std::optional<ShardId> WatchHub::OverdueShard(const WatchSubscriber& watcher, co
 
 void WatchHub::Tick(Instant now) {
   kWatchedShards.Report(watched_shards_, limits_.watched_shards);
-  // IDs are in the order of arrival.
+  // IDs are in the order of arrival, so the first early watcher has waited longest.
   while (!early_.empty() && now >= early_.begin()->second.arrived_at + kMaxShardSilence) {
     End(early_.begin()->first, SplitIsUnknown());
   }
-  std::vector<ShardId> silent;
-  Instant any_stale_before;
+  const FeedSummary feeds = TickFeeds(now);
+  stats_.lagging_watchers = 0;
+  for (auto next = watchers_.begin(); next != watchers_.end();) {
+    WatchSubscriber& watcher = (next++)->second;  // the iterator moves on first, because the watcher may be erased
+    TickWatcher(watcher, feeds, now);
+  }
+}
+
+WatchHub::FeedSummary WatchHub::TickFeeds(Instant now) {
+  FeedSummary summary;
   for (size_t shard = map_.next_to_split(); shard < shards_.size(); ++shard) {
     ShardFeed& feed = shards_[shard].feed;
     feed.AllowRetry();
-    any_stale_before = std::max(any_stale_before, feed.stale_before());
+    summary.latest_stale_before = std::max(summary.latest_stale_before, feed.stale_before());
     if (feed.has_watchers() && now >= feed.answered_at() + kMaxShardSilence) {
-      silent.push_back(static_cast<ShardId>(shard));
+      summary.silent.push_back(static_cast<ShardId>(shard));
     }
   }
-  stats_.lagging_watchers = 0;
-  for (auto next = watchers_.begin(); next != watchers_.end();) {
-    WatchSubscriber& watcher = (next++)->second;
-    if (const std::optional<ShardId> shard = OverdueShard(watcher, silent, now)) {
-      End(watcher.id, ShardIsSilent(*shard, shards_[*shard].feed.error()));
-      continue;
-    }
-    // Stalled callers must not keep the budget from those that only need a moment.
-    const bool stalled = !watcher.CanSend() && now >= watcher.sent_at + kStalledAfter;
-    if (stalled && MemoryIsShort()) watcher.Rewind();
-    if (watcher.tracker.lags()) ++stats_.lagging_watchers;
-    const WatchScope& scope = watcher.tracker.scope();
-    watcher.stale_before = scope.size() == 1 ? shards_[scope.first_shard].feed.stale_before() : any_stale_before;
-    watcher.backing_off = false;
-    Schedule(watcher, now);
+  return summary;
+}
+
+void WatchHub::TickWatcher(WatchSubscriber& watcher, const FeedSummary& feeds, Instant now) {
+  if (const std::optional<ShardId> shard = OverdueShard(watcher, feeds.silent, now)) {
+    return End(watcher.id, ShardIsSilent(*shard, shards_[*shard].feed.error()));
   }
+  // Stalled callers must not keep the budget from those that only need a moment.
+  const bool stalled = !watcher.CanSend() && now >= watcher.sent_at + kStalledAfter;
+  if (stalled && MemoryIsShort()) watcher.Rewind();
+  if (watcher.tracker.lags()) ++stats_.lagging_watchers;
+  // Writes to other keys use up the history too, so a quiet watcher of a busy shard needs a new cursor sooner.
+  const WatchScope& scope = watcher.tracker.scope();
+  watcher.stale_before = scope.size() == 1 ? shards_[scope.first_shard].feed.stale_before() : feeds.latest_stale_before;
+  watcher.backing_off = false;
+  Schedule(watcher, now);
 }
 
 bool WatchHub::Flush(Instant now) {
@@ -216,19 +240,29 @@ bool WatchHub::Flush(Instant now) {
   for (size_t shard = map_.next_to_split(); shard < shards_.size(); ++shard) {
     StartFeedReads(static_cast<ShardId>(shard), now);
   }
-  for (; !to_catch_up_.empty() && catch_up_reads_ < limits_.catch_up_reads; to_catch_up_.pop_front()) {
+  StartScheduledCatchUps(now);
+  SendScheduledMessages(now);
+  return !to_send_.empty();
+}
+
+void WatchHub::StartScheduledCatchUps(Instant now) {
+  while (!to_catch_up_.empty() && catch_up_reads_ < limits_.catch_up_reads) {
     if (WatchSubscriber* watcher = Find(to_catch_up_.front())) StartCatchUp(*watcher, now);
+    to_catch_up_.pop_front();
   }
+}
+
+void WatchHub::SendScheduledMessages(Instant now) {
   for (const WatcherId id : pacer_.Release(now)) to_send_.push_back(id);
   for (size_t bytes = 0; !to_send_.empty() && bytes < kBytesPerFlush; to_send_.pop_front()) {
     WatchSubscriber* watcher = Find(to_send_.front());
     if (watcher == nullptr) continue;
     watcher->awaits_send = false;
+    // Its queue may have been sent since it was scheduled, to make room or to stay within the budget.
     if (!watcher->CanSend() || !watcher->HasNews(now)) continue;
     bytes += kBytesPerMessage + watcher->queue.bytes();
     Send(*watcher, now);
   }
-  return !to_send_.empty();
 }
 
 void WatchHub::StartFeedReads(ShardId shard, Instant now) {
@@ -272,10 +306,12 @@ void WatchHub::OnPoll(ShardId shard, const absl::StatusOr<ChangePage>& page, Ins
   for (const WatchIndex* index : {&all_shards_index_, &shards_[shard].index}) {
     for (const WatchIndex::Match& match : index->Find(page->changes)) FanOut(shard, match, page->position, now);
   }
-  // Only now, because a cursor that is sent during the fan-out must not include the page before its events.
+  // The feed advances only after the fan-out. A cursor that is sent meanwhile would otherwise cover events that its
+  // watcher has not got yet, and a watch that resumed from it would miss them.
   shards_[shard].feed.OnPage(*page, now);
 }
 
+// The shard's history no longer reaches back to the feed, so the watchers that stand there have lost events.
 void WatchHub::OnFeedCompacted(ShardId shard, Instant now) {
   const uint64_t lost = FeedPosition(shard);
   shards_[shard].feed.LosePosition();
@@ -294,16 +330,19 @@ void WatchHub::OnFeedCompacted(ShardId shard, Instant now) {
 }
 
 void WatchHub::FanOut(ShardId shard, const WatchIndex::Match& match, uint64_t page_position, Instant now) {
-  std::array<std::shared_ptr<WatchBatch>, 2> shared;  // with and without values
+  // The watchers that need all of the changes share one batch, which is made for the first of them.
+  std::shared_ptr<WatchBatch> shared_with_values;
+  std::shared_ptr<WatchBatch> shared_keys_only;
   for (const auto& [id, watcher] : *match.group) {
     if (!watcher->tracker.IsLive(shard)) continue;
     const uint64_t position = watcher->tracker.PositionIn(shard, FeedPosition(shard));
+    // A watcher may be ahead of the feed, and must not get a change twice.
     std::span<const KeyChange* const> changes = match.changes;
     while (!changes.empty() && changes.front()->position <= position) changes = changes.subspan(1);
     if (changes.empty()) continue;
     std::shared_ptr<WatchBatch> partial;
-    std::shared_ptr<WatchBatch>& batch =
-        changes.size() < match.changes.size() ? partial : shared[watcher->keys_only ? 1 : 0];
+    std::shared_ptr<WatchBatch>& shared = watcher->keys_only ? shared_keys_only : shared_with_values;
+    std::shared_ptr<WatchBatch>& batch = changes.size() < match.changes.size() ? partial : shared;
     if (batch == nullptr) {
       batch =
           std::make_shared<WatchBatch>(shard, changes, std::span<const KeyRecord>(), watcher->keys_only, queued_bytes_);
@@ -314,6 +353,7 @@ void WatchHub::FanOut(ShardId shard, const WatchIndex::Match& match, uint64_t pa
       watcher->tracker.Advance(shard, page_position);
       SendIfOverBudget(*watcher, now);
     } else {
+      // The feed waits for nobody. This watcher will read these changes from the history by itself.
       watcher->tracker.FallBack(shard, position);
     }
     Schedule(*watcher, now);
@@ -321,9 +361,12 @@ void WatchHub::FanOut(ShardId shard, const WatchIndex::Match& match, uint64_t pa
 }
 
 void WatchHub::StartCatchUp(WatchSubscriber& watcher, Instant now) {
+  CHECK_LT(catch_up_reads_, limits_.catch_up_reads);
   watcher.awaits_read = false;
-  if (watcher.backing_off || (MemoryIsShort() && !watcher.reads.running.empty())) return;
-  // Reads of a shard that is down would occupy the places of all others.
+  if (watcher.backing_off) return;
+  // Each read brings a page into memory. While that is short, a watcher reads only one shard at a time.
+  if (MemoryIsShort() && !watcher.reads.running.empty()) return;
+  // Reads of a shard that is down would use up the limit on concurrent reads, and hold up all other shards.
   const auto readable = [&](ShardId shard) { return shards_[shard].feed.healthy() && !watcher.reads.Has(shard); };
   std::optional<WatchTracker::CatchUp> read = watcher.tracker.NextCatchUp(readable);
   if (!read.has_value() && !MemoryIsShort() && watcher.reads.HeldBytes() < limits_.watcher_bytes) {
@@ -340,7 +383,7 @@ void WatchHub::StartCatchUp(WatchSubscriber& watcher, Instant now) {
                if (!IsStillLive(read.shard, now)) return;
                if (WatchSubscriber* reader = Find(id)) OnCatchUp(*reader, read, page, now);
              });
-  // Its next read comes after those of the other watchers.
+  // The watcher may lag in further shards. It goes to the end of the line, so that the others get their turn.
   Schedule(watcher, now);
 }
 
@@ -352,12 +395,13 @@ void WatchHub::OnCatchUp(WatchSubscriber& watcher, const WatchTracker::CatchUp& 
     HoldPage(watcher, read, *page, now);
     TakeHeldPages(watcher, now);
   } else if (absl::IsOutOfRange(page.status())) {
+    // If the watcher was set back since the read began, the error is about a position that it no longer has.
     if (watcher.tracker.IsCurrent(read)) return End(watcher.id, HistoryIsGone(read.shard));
   } else {
     watcher.failing_since = std::min(watcher.failing_since, now);
     if (now >= watcher.failing_since + kMaxShardSilence)
       return End(watcher.id, ShardIsSilent(read.shard, page.status()));
-    watcher.backing_off = true;
+    watcher.backing_off = true;  // until the next tick
   }
   Schedule(watcher, now);
 }
@@ -365,6 +409,7 @@ void WatchHub::OnCatchUp(WatchSubscriber& watcher, const WatchTracker::CatchUp& 
 void WatchHub::HoldPage(WatchSubscriber& watcher, const WatchTracker::CatchUp& read, const ChangePage& page,
                         Instant now) {
   const bool ahead = watcher.tracker.IsAhead(read.shard);
+  // A page that was read ahead cannot be sent yet, so it would only take memory. It is read again in its turn.
   if (ahead && MemoryIsShort()) return;
   std::vector<const KeyChange*> changes;
   changes.reserve(page.changes.size());
@@ -374,6 +419,7 @@ void WatchHub::HoldPage(WatchSubscriber& watcher, const WatchTracker::CatchUp& r
       .batch = std::make_shared<WatchBatch>(read.shard, changes, page.initial, watcher.keys_only, queued_bytes_),
       .extent = {.position = page.position, .initial_complete = page.initial_complete},
       .read_ahead_at = ahead ? now : Instant::Never()};
+  // The tracker needs only the last key, to know where the initial state continues.
   if (!page.initial.empty()) held.extent.initial.push_back({page.initial.back().key, {}});
   watcher.reads.held.emplace(read.shard, std::move(held));
 }
@@ -382,17 +428,23 @@ void WatchHub::TakeHeldPages(WatchSubscriber& watcher, Instant now) {
   const auto take = [&](const auto& held) {
     return !watcher.tracker.IsAhead(held.first) && TakePage(watcher, held.second, now);
   };
-  // A page may pass the turn to a shard with a lower ID.
-  for (bool again = true; again;) again = std::erase_if(watcher.reads.held, take) > 0;
+  // Taking a page may give the turn to a shard with a lower ID, which this pass has visited already.
+  size_t taken = 0;
+  do {
+    taken = std::erase_if(watcher.reads.held, take);
+  } while (taken > 0);
 }
 
 bool WatchHub::TakePage(WatchSubscriber& watcher, const HeldPage& page, Instant now) {
   const ShardId shard = page.read.shard;
-  // The watch would fail if the history no longer reached back to the page.
+  // The watcher continues from the page's position, and would fail if the history no longer reached back to that. So a
+  // page that was read ahead long ago is given up, and read again.
   const bool stale = page.read_ahead_at < std::max(shards_[shard].feed.stale_before(), now + -kMaxReadAheadAge);
   if (stale || !watcher.tracker.IsCurrent(page.read)) return true;
   if (!page.batch->events().empty()) {
     const bool fits = MakeRoom(watcher, *page.batch, now);
+    // A held page counts in the node's budget, so it is given up when that is exceeded. If only the watcher's own queue
+    // is full, the page waits for the caller.
     if (!BudgetAllows(watcher)) return true;
     if (!fits) return false;
     watcher.Enqueue(page.batch, page.read.after);
@@ -403,6 +455,7 @@ bool WatchHub::TakePage(WatchSubscriber& watcher, const HeldPage& page, Instant 
 }
 
 bool WatchHub::MakeRoom(WatchSubscriber& watcher, const WatchBatch& batch, Instant now) {
+  // An empty queue takes any batch, or one that is larger than the limit could never be delivered.
   if (watcher.queue.empty() || watcher.queue.bytes() + batch.bytes() <= limits_.watcher_bytes) return true;
   if (watcher.CanSend()) Send(watcher, now);
   return watcher.queue.empty();
@@ -413,6 +466,7 @@ void WatchHub::SendIfOverBudget(WatchSubscriber& watcher, Instant now) {
 }
 
 void WatchHub::Send(WatchSubscriber& watcher, Instant now) {
+  CHECK(watcher.CanSend()) << "a caller gets one message at a time, and each has a cursor";
   watcher.caller_ready = false;
   watcher.paced = false;
   watcher.established = true;

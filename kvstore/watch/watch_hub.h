@@ -1,6 +1,11 @@
 // All watchers and feeds of a node, as a state machine without threads, clock or I/O. Inputs only change its state;
 // Flush then starts the reads and sends the messages, so whatever arrives together is handled together.
 //
+// Each shard has one feed, which polls for changes on behalf of all watchers (shard_feed.h). A watcher is live in a
+// shard while the feed's pages are put into its queue (FanOut). If it starts in the past, or its queue or the node's
+// budget is full, it lags instead: it reads the shard's history by itself until it has reached the feed (StartCatchUp).
+// So a slow watcher holds up nobody else.
+//
 // Both children of a split continue their parent's history, so they inherit its feed and each watcher's position. The
 // parent's outstanding reads are ignored, and callers notice nothing.
 #ifndef TROUPE_KVSTORE_WATCH_WATCH_HUB_H_
@@ -68,22 +73,32 @@ class WatchHub {
     WatchIndex index;  // the watchers that need only this shard
   };
 
-  // Its cursor is from a node that knew of a later split. That is no proof, so it waits until this node does too.
+  // A watcher whose cursor is from after a split that this node has not heard of. A client's cursor is no proof of a
+  // split, so the watcher waits until the node's own map has it.
   struct EarlyWatcher {
     WatchSpec spec;
     WatchCaller caller;
     Instant arrived_at;
   };
 
+  // What a tick has found out about the feeds.
+  struct FeedSummary {
+    std::vector<ShardId> silent;  // the shards with watchers that have not answered for too long
+    Instant latest_stale_before;  // the latest ShardFeed::stale_before
+  };
+
   void Subscribe(WatcherId id, WatchSpec spec, WatchCaller caller, Instant now);
   void FollowSplits(Instant now);
   void SplitNext(Instant now);
-  // For the result of a read. It follows the splits first.
+  void SubscribeEarlyWatchers(int map_size, Instant now);
+  // Follows the splits, and returns whether the shard still exists. If not, the result of its read must be ignored.
   bool IsStillLive(ShardId shard, Instant now);
 
   WatchSubscriber* Find(WatcherId id);
   WatchIndex& IndexOf(const WatchScope& scope);
   uint64_t FeedPosition(ShardId shard) const { return shards_[shard].feed.position(); }
+  // Beyond the budget, no events are kept for later. From half of it on, the hub stops reading ahead, and takes the
+  // queues of stalled watchers back.
   bool OverBudget() const { return queued_bytes_ > limits_.queued_bytes; }
   bool MemoryIsShort() const { return queued_bytes_ > limits_.queued_bytes / 2; }
   // Lists the watcher for Flush if it has something to send or to read.
@@ -91,6 +106,12 @@ class WatchHub {
   // The first shard that has kept the watcher waiting for too long. `silent` lists the candidates among the feeds.
   static std::optional<ShardId> OverdueShard(const WatchSubscriber& watcher, const std::vector<ShardId>& silent,
                                              Instant now);
+
+  FeedSummary TickFeeds(Instant now);
+  // May end the watcher.
+  void TickWatcher(WatchSubscriber& watcher, const FeedSummary& feeds, Instant now);
+  void StartScheduledCatchUps(Instant now);
+  void SendScheduledMessages(Instant now);
 
   void StartFeedReads(ShardId shard, Instant now);
   void OnPosition(ShardId shard, const absl::StatusOr<ChangePage>& page, Instant now);
@@ -115,19 +136,22 @@ class WatchHub {
 
   const WatchHubHost host_;
   const WatchLimits limits_;
-  size_t queued_bytes_ = 0;  // outlives the watchers, whose queues count in it
-  size_t watched_shards_ = 0;
-  std::map<WatcherId, WatchSubscriber> watchers_;
-  WatchIndex all_shards_index_;
-  std::map<WatcherId, EarlyWatcher> early_;
-  ShardMap map_ = ShardMap::Founding(1);  // that of all watchers
+  // The memory of all queued events and held pages. They subtract themselves when they are destroyed, so this field
+  // must be declared before the watchers.
+  size_t queued_bytes_ = 0;
+  size_t watched_shards_ = 0;                      // the sum of the shards in the watchers' scopes; splits raise it too
+  std::map<WatcherId, WatchSubscriber> watchers_;  // from Subscribe to End; the indexes point to them
+  WatchIndex all_shards_index_;                    // the watchers that need every shard
+  std::map<WatcherId, EarlyWatcher> early_;        // until the node knows of their split, or they time out
+  // The map that the feeds and all watchers go by. FollowSplits brings it up to the node's map.
+  ShardMap map_ = ShardMap::Founding(1);
   std::vector<WatchedShard> shards_;  // by ID; empty until the first watcher arrives, since the node may have no map
-  // These three may name watchers that have ended.
-  SendPacer pacer_;
-  std::deque<WatcherId> to_send_;
-  std::deque<WatcherId> to_catch_up_;
-  size_t catch_up_reads_ = 0;
-  kv::v1::WatchResponse response_;  // reused for its buffers
+  // Schedule lists watchers in these three, and Flush takes them out. They may name watchers that have ended.
+  SendPacer pacer_;                    // those whose message waits for the next round
+  std::deque<WatcherId> to_send_;      // those whose message is due
+  std::deque<WatcherId> to_catch_up_;  // those that lag, and wait for their turn to read
+  size_t catch_up_reads_ = 0;          // the reads in flight, also those of watchers that have ended
+  kv::v1::WatchResponse response_;     // reused for its buffers
   WatchStats stats_;
 };
 

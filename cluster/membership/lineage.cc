@@ -1,5 +1,7 @@
 #include "cluster/membership/lineage.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <variant>
 
@@ -8,13 +10,14 @@
 namespace troupe {
 namespace {
 
-constexpr int kMaxRuns = 32;
+constexpr int kMaxRuns = 32;  // the processes that a directory stores of its own past
 constexpr size_t kMaxRememberedPeers = 256;
 constexpr size_t kMaxSessions = 16384;
-constexpr size_t kMaxHeldMessages = 4;
-constexpr int kGracePeriods = 3;
-constexpr int kMaxHoldPeriods = 2;
-constexpr int kObjectionPeriods = 10;
+constexpr size_t kMaxHeldMessages = 4;  // per session
+// These three are multiples of Lineage::period_.
+constexpr int kGracePeriods = 3;       // how long a restart waits for peers that may know it to be outdated
+constexpr int kMaxHoldPeriods = 2;     // a message that was held for longer is dropped
+constexpr int kObjectionPeriods = 10;  // how long an objection lasts unless it is renewed
 constexpr Duration kReportInterval = absl::Seconds(10);
 
 bool IsAboutJoining(const swim::Message& message) {
@@ -34,6 +37,7 @@ Lineage::Lineage(const swim::Swim& swim, std::vector<std::string> seeds, uint64_
   const bool own =
       file_.ParseFromString(saved) && file_.cluster_id() == swim.cluster_id() && file_.node_id() == swim.self().id;
   if (!own) file_.Clear();
+  // The token 0 stands for a peer that sends no stamps.
   self_.set_token(std::max<uint64_t>(token, 1));
 }
 
@@ -56,39 +60,62 @@ Lineage::Stamp Lineage::StampFor(const std::string& address) const {
 Lineage::Effects Lineage::Receive(Instant now, swim::Message message, const std::optional<Stamp>& stamp) {
   Effects effects;
   if (refused_) return effects;
-  const bool from_self = stamp.has_value() && stamp->sender().token() == self_.token();
-  const bool same_cluster = !swim_.cluster_id().empty() && message.cluster_id == swim_.cluster_id();
-  if (from_self || !same_cluster || !swim::IsWellFormed(message.from)) {
+  if (!IsFromPeer(message, stamp)) {
+    // SWIM decides about these by itself. Without them, a node that has no cluster ID yet could never join.
     effects.accepted.push_back(std::move(message));
     return effects;
   }
   Session& session = SessionOf(message.from, stamp.has_value() ? stamp->sender().token() : 0);
-  if (stamp.has_value() && Update(session, *stamp)) Send(session.node.address, swim::Gossip{}, /*reply=*/true, effects);
+  if (stamp.has_value()) {
+    const bool needs_reply = Update(session, *stamp);
+    if (needs_reply) Send(session.node.address, swim::Gossip{}, /*reply=*/true, effects);
+  }
+  // A reply only carries its stamp, and has nothing for SWIM.
   if (!stamp.has_value() || !stamp->reply()) session.held.emplace_back(now, std::move(message));
   if (session.held.size() > kMaxHeldMessages) session.held.erase(session.held.begin());
 
   const bool accepts = Accepts(session);
-  const bool may_join = BothPassed(session) || session.node.id == swim_.self().id;
-  if (accepts || may_join) {
-    for (auto& [since, held] : std::exchange(session.held, {})) {
-      if (now - since <= kMaxHoldPeriods * period_ && (accepts || IsAboutJoining(held)))
-        effects.accepted.push_back(std::move(held));
-    }
-  }
-  effects.generation_reused = accepts && stamp.has_value() && stamp->recipient() == self_.token() &&
-                              stamp->previous_generation() == swim_.self().generation && !is_storage_node_();
-  Report(now, session, effects);
-  const bool is_new = accepts && Remember(session);
-  if (is_new || !settled_ || accepts != raft_peers_.contains(session.node.address)) Refresh(now, effects);
+  ReleaseHeldMessages(now, session, accepts, effects);
+  effects.generation_reused = accepts && stamp.has_value() && ShowsReusedGeneration(*stamp);
+  ReportDivergence(now, session, effects);
+  const bool is_new_process = accepts && Remember(session);
+  const bool changes_raft_peers = accepts != raft_peers_.contains(session.node.address);
+  // Refresh visits every session, so a message that changes nothing leaves it to the next tick.
+  if (is_new_process || !settled_ || changes_raft_peers) Refresh(now, effects);
   return effects;
+}
+
+bool Lineage::IsFromPeer(const swim::Message& message, const std::optional<Stamp>& stamp) const {
+  const bool from_self = stamp.has_value() && stamp->sender().token() == self_.token();
+  const bool same_cluster = !swim_.cluster_id().empty() && message.cluster_id == swim_.cluster_id();
+  return !from_self && same_cluster && swim::IsWellFormed(message.from);
+}
+
+void Lineage::ReleaseHeldMessages(Instant now, Session& session, bool accepts, Effects& effects) const {
+  // A peer with a rival is not accepted. But SWIM decides between rivals when one joins, so it must see those messages.
+  const bool may_join = BothPassed(session) || session.node.id == swim_.self().id;
+  if (!accepts && !may_join) return;
+  for (auto& [since, held] : std::exchange(session.held, {})) {
+    const bool is_recent = now - since <= kMaxHoldPeriods * period_;
+    if (is_recent && (accepts || IsAboutJoining(held))) effects.accepted.push_back(std::move(held));
+  }
+}
+
+// The peer has met another process of this node with the same generation, so the directory was restored. Peers do not
+// record an application node's progress, so such a node is not refused for that, and takes a new generation instead.
+bool Lineage::ShowsReusedGeneration(const Stamp& stamp) const {
+  return stamp.recipient() == self_.token() && stamp.previous_generation() == swim_.self().generation &&
+         !is_storage_node_();
 }
 
 Lineage::Session& Lineage::SessionOf(const swim::Node& node, uint64_t token) {
   if (sessions_.size() >= kMaxSessions) {
+    // Any sender gets a session, so their number needs a bound. Raft peers keep theirs, or Refresh would drop them.
     std::erase_if(sessions_, [this](const auto& entry) { return !raft_peers_.contains(entry.first); });
   }
   Session& session = sessions_[node.address];
   if (session.process.token() != token || session.node.id != node.id) {
+    // Another process has this address now, and must not inherit the verdicts on the one before.
     const uint64_t previous = session.node.id == node.id ? session.node.generation : 0;
     session = {};
     session.previous_generation = previous;
@@ -102,6 +129,7 @@ Lineage::Session& Lineage::SessionOf(const swim::Node& node, uint64_t token) {
 bool Lineage::Update(Session& session, const Stamp& stamp) const {
   session.process.set_progress(std::max(session.process.progress(), stamp.sender().progress()));
   session.no_replicas = stamp.no_replicas();
+  // The peer does not know this process yet, so the rest of its stamp is meant for another. A reply tells it the token.
   if (stamp.recipient() != self_.token()) return true;
   const bool is_news = !session.self_passed.has_value() || session.self_checked != stamp.seen().token();
   session.self_passed = !stamp.has_seen() || HasPassed(stamp.seen());
@@ -110,8 +138,12 @@ bool Lineage::Update(Session& session, const Stamp& stamp) const {
     session.peer_passed = stamp.passed();
     session.peer_checked = stamp.checked();
   }
+  if (is_news) return true;
   // Without news, a reply gets no reply, or two nodes that reject each other would never stop.
-  return is_news || (!stamp.reply() && !(stamp.accepts() && BothPassed(session)));
+  if (stamp.reply()) return false;
+  // An earlier reply may have been lost, so replies go on until both sides accept each other.
+  const bool both_accept = stamp.accepts() && BothPassed(session);
+  return !both_accept;
 }
 
 const Lineage::Mark* Lineage::SeenOf(const swim::Node& node) const {
@@ -123,14 +155,18 @@ bool Lineage::HasPassed(const Mark& seen) const {
   if (seen.token() == self_.token()) return true;
   const auto run = std::ranges::find(file_.runs(), seen.token(), &Mark::token);
   if (run != file_.runs().end()) return run->progress() >= seen.progress();
-  // What lies before the oldest process that is stored cannot be checked.
+  // The directory does not know that process. If it ran before the oldest one that is stored, it cannot be checked, and
+  // passes. Any later one ran on another copy of the directory.
   return seen.generation() < (file_.runs().empty() ? swim_.self().generation : file_.runs(0).generation());
 }
 
 std::optional<bool> Lineage::PeerHasPassed(const Session& session) const {
   const Mark* const seen = SeenOf(session.node);
+  // There is nothing to check if this node has seen nothing of the directory, or last saw this very process.
   if (seen == nullptr || seen->token() == session.process.token()) return true;
-  return session.peer_checked == seen->token() ? std::optional(session.peer_passed) : std::nullopt;
+  // A verdict on another mark says nothing about this one.
+  if (session.peer_checked != seen->token()) return std::nullopt;
+  return session.peer_passed;
 }
 
 bool Lineage::BothPassed(const Session& session) const {
@@ -156,43 +192,57 @@ bool Lineage::ClusterWasRolledBack() const {
   for (const auto& [address, session] : sessions_) {
     if (PeerHasPassed(session) != false || HasRival(session) || !IsSeedOrMember(session.node)) continue;
     outdated.insert(session.node.name);
+    // A process announces progress only once it has got through its grace period.
     if (session.process.progress() > 0) running.insert(session.node.name);
   }
   return outdated == remembered || running.size() > remembered.size() / 2;
 }
 
-void Lineage::Report(Instant now, Session& session, Effects& effects) {
-  if (session.process.token() == 0) return;
+void Lineage::ReportDivergence(Instant now, Session& session, Effects& effects) {
+  if (!session.sends_stamps()) return;
   const std::optional<bool> peer_passed = PeerHasPassed(session);
-  const bool outdated = session.self_passed == false && peer_passed == true && !HasRival(session);
-  if (!outdated && peer_passed != false) return;
+  // If neither side has passed, they belong to two copies of the cluster, and neither is the outdated one.
+  const bool self_outdated = session.self_passed == false && peer_passed == true && !HasRival(session);
+  const bool peer_failed = peer_passed == false;
+  if (!self_outdated && !peer_failed) return;
   swim::Event event{
       .kind = swim::Event::Kind::kDiverged, .member = *swim_.Find(swim_.self().name), .other = session.node};
-  const bool accused = outdated && IsSeedOrMember(session.node);
-  const bool ahead = !outdated && !is_storage_node_() && ClusterWasRolledBack();
+  // The word of a stranger ends no node.
+  const bool accused = self_outdated && IsSeedOrMember(session.node);
+  // This application node may have a cluster map that the rolled-back storage nodes never wrote.
+  const bool ahead = peer_failed && !is_storage_node_() && ClusterWasRolledBack();
   if (accused) event.reason = swim::Event::Reason::kOutdated;
   if (ahead) event.reason = swim::Event::Reason::kAhead;
-  if (accused && session.no_replicas && !met_storage_node_) {
-    // A witness that ends at each start makes no progress, so restarting it does not prolong the wait.
-    if (objectors_.empty() || session.process.progress() > 0) objection_ends_ = now + kObjectionPeriods * period_;
-    objectors_.insert(session.node.address);
-    settled_ = false;
-  }
-  if (ahead || (accused && !session.no_replicas)) {
+  // An application node must never stop a serving quorum. So it only keeps out a node that cannot be part of one yet.
+  if (accused && session.no_replicas && !met_storage_node_) RecordObjection(now, session);
+  const bool must_end = ahead || (accused && !session.no_replicas);
+  if (!must_end && now < session.next_report) return;
+  if (must_end) {
     event.kind = swim::Event::Kind::kRefused;
     refused_ = true;
-    effects.raft_peers.emplace();
-  } else if (now < session.next_report) {
-    return;
+    effects.raft_peers = std::set<std::string>();
   }
-  // Without any stored process, each restart would bring the generation closer to passing.
-  if (accused && file_.runs().empty() && self_.progress() == 0 && !saving_.has_value()) Save(0, effects);
+  // A directory without any stored process passes every mark from before its current generation (HasPassed). Each
+  // restart raises that generation, so the directory would pass in the end unless it stores this one.
+  if (accused && file_.runs().empty() && self_.progress() == 0 && !saving_.has_value()) Save(/*progress=*/0, effects);
   session.next_report = now + kReportInterval;
   effects.events.push_back(std::move(event));
 }
 
+void Lineage::RecordObjection(Instant now, const Session& witness) {
+  // A witness that ends at each start makes no progress, and must not renew its objection. Otherwise a supervisor that
+  // restarts it would keep a rolled-back cluster from ever forming a quorum.
+  if (objectors_.empty() || witness.process.progress() > 0) objection_ends_ = now + kObjectionPeriods * period_;
+  objectors_.insert(witness.node.address);
+  settled_ = false;
+}
+
 bool Lineage::Remember(const Session& session) {
-  if (!settled_ || session.no_replicas || session.process.progress() == 0) return false;
+  // During the grace period, peers that were only just met must not count for HasHeardFromAll.
+  if (!settled_) return false;
+  // An application node has no vote to forget. A process without progress may still be refused, and must not replace
+  // the mark that shows its directory to be outdated.
+  if (session.no_replicas || session.process.progress() == 0) return false;
   auto& peers = *file_.mutable_peers();
   if (peers.size() >= kMaxRememberedPeers && !peers.contains(session.node.id)) {
     // The directory that has run for the shortest time is the least likely to return.
@@ -204,13 +254,19 @@ bool Lineage::Remember(const Session& session) {
   const bool is_new = peer.seen().token() != session.process.token();
   peer.set_name(session.node.name);
   *peer.mutable_seen() = session.process;
-  if (is_new) next_save_ = Instant::FromNanos(INT64_MIN);
+  if (is_new) next_save_ = kLongAgo;
   return is_new;
 }
 
 void Lineage::Forget(const std::string& name) {
   auto& peers = *file_.mutable_peers();
-  for (auto peer = peers.begin(); peer != peers.end();) peer = peer->second.name() == name ? peers.erase(peer) : ++peer;
+  for (auto peer = peers.begin(); peer != peers.end();) {
+    if (peer->second.name() == name) {
+      peer = peers.erase(peer);
+    } else {
+      ++peer;
+    }
+  }
 }
 
 void Lineage::EndSessions(const std::string& name) {
@@ -224,19 +280,21 @@ Lineage::Effects Lineage::Tick(Instant now) {
     if (!swim::IsActive(member.state) || member.node.name == swim_.self().name) return;
     const auto session = sessions_.find(member.node.address);
     if (session != sessions_.end() && Accepts(session->second)) return;
-    // Older releases answer a ping too.
+    // A ping starts the check with this member. Unlike a bare stamp, it also gets an answer from an older release.
     Send(member.node.address, swim::Ping{.target = member.node.name}, /*reply=*/false, effects);
   });
   if (now > objection_ends_) objectors_.clear();
+  // A witness that still runs replies, which renews its objection.
   for (const std::string& address : objectors_) Send(address, swim::Gossip{}, /*reply=*/false, effects);
   Refresh(now, effects);
   return effects;
 }
 
 bool Lineage::HasHeardFromAll(const std::set<std::string>& accepted) const {
+  // A directory has nothing to forget before its first start.
   if (swim_.self().generation == 1) return true;
-  // Such a directory may be older than its cluster's other members. Of two peers, one has been in every quorum of
-  // three.
+  // A directory that remembers fewer than two peers may be a snapshot from before the other members joined, so it waits
+  // for the whole grace period. Of two peers, one has been in every quorum of three.
   if (file_.peers().size() < 2) return false;
   std::set<std::string> names;
   for (const std::string& address : accepted) names.insert(sessions_.at(address).node.name);
@@ -249,7 +307,8 @@ internal::v1::LineageFile Lineage::FileWith(uint64_t progress) const {
   file.set_cluster_id(swim_.cluster_id());
   file.set_node_id(swim_.self().id);
   if (file.runs_size() >= kMaxRuns) file.mutable_runs()->DeleteSubrange(0, 1);
-  Mark& self = *file.add_runs() = self_;
+  Mark& self = *file.add_runs();
+  self = self_;
   self.set_generation(swim_.self().generation);
   self.set_progress(progress);
   return file;
@@ -264,20 +323,28 @@ void Lineage::Refresh(Instant now, Effects& effects) {
   settled_ = settled_ || now - started_ >= kGracePeriods * period_ || HasHeardFromAll(accepted);
   if (!settled_) return;
   for (const std::string& address : accepted) met_storage_node_ |= !sessions_.at(address).no_replicas;
-  if (accepted != raft_peers_) effects.raft_peers = raft_peers_ = std::move(accepted);
+  if (accepted != raft_peers_) {
+    raft_peers_ = std::move(accepted);
+    effects.raft_peers = raft_peers_;
+  }
+  SaveProgressIfDue(now, effects);
+}
 
-  // A node that has no peers has no witnesses either.
+void Lineage::SaveProgressIfDue(Instant now, Effects& effects) {
+  // A node without sessions has nobody to witness its progress, so it spares the disk.
   if (saving_.has_value() || now < next_save_ || sessions_.empty()) return;
   next_save_ = now + kSaveInterval;
   Save(self_.progress() + 1, effects);
 }
 
 void Lineage::Save(uint64_t progress, Effects& effects) {
+  CHECK(!saving_.has_value()) << "OnSaved could not tell two saves apart";
   saving_ = progress;
   effects.save = FileWith(progress).SerializeAsString();
 }
 
 void Lineage::OnSaved(bool ok) {
+  // A refused process announces no further progress, so that its peers keep no trace of it.
   if (ok && !refused_ && saving_.has_value()) self_.set_progress(*saving_);
   saving_.reset();
 }

@@ -45,7 +45,8 @@ struct LineageEffects {
   std::vector<swim::Event> events;
   std::optional<std::set<std::string>> raft_peers;  // the addresses whose Raft messages count, if they have changed
   std::optional<std::string> save;                  // OnSaved must follow
-  bool generation_reused = false;                   // by a restored application node, which must take the next one
+  // This application node was restored, and has the generation of an earlier process. It must take the next one.
+  bool generation_reused = false;
 };
 
 class Lineage {
@@ -61,7 +62,9 @@ class Lineage {
       const swim::Swim& swim, std::vector<std::string> seeds, uint64_t token, const std::string& saved, Instant now,
       Duration probe_period = swim::Config().probe_period, std::function<bool()> is_storage_node = [] { return true; });
 
+  // The stamp for a SWIM message to this address.
   Stamp StampFor(const std::string& address) const;
+  // Checks the sender. Its message is held until both sides have passed, and is then returned in `accepted`.
   Effects Receive(Instant now, swim::Message message, const std::optional<Stamp>& stamp);
   // To be called once a second, and when the members have changed.
   Effects Tick(Instant now);
@@ -74,24 +77,40 @@ class Lineage {
  private:
   using Mark = internal::v1::LineageMark;
 
-  // One peer process. The verdicts name the token of the mark that they are about.
+  static constexpr Instant kLongAgo = Instant::FromNanos(INT64_MIN);
+
+  // The check between this process and one process of a peer. It starts over when another process has the address.
   struct Session {
+    // Releases up to 0.3 send none.
+    bool sends_stamps() const { return process.token() != 0; }
+
     swim::Node node;
-    Mark process;  // the token is 0 if the peer sends no stamps
-    bool no_replicas = false;
-    uint64_t previous_generation = 0;
+    Mark process;                      // the peer's process, with the highest progress that it has announced
+    bool no_replicas = false;          // whether its last stamp said that it is an application node
+    uint64_t previous_generation = 0;  // that of the same node's previous process at this address; 0 if none was met
+    // Whether this directory has passed through the mark that the peer has seen of it, and the token of that mark.
+    // There is no verdict until a stamp names this process as its recipient.
     std::optional<bool> self_passed;
     uint64_t self_checked = 0;
+    // The peer's verdict on its own directory, and the token of the mark that the verdict is about.
     bool peer_passed = false;
     uint64_t peer_checked = 0;
+    // The peer's latest messages that wait for the check, with the times of their arrival.
     std::vector<std::pair<Instant, swim::Message>> held;
-    Instant next_report = Instant::FromNanos(INT64_MIN);
+    Instant next_report = kLongAgo;  // no further kDiverged event about this peer is reported before this time
   };
 
+  // Whether the message is from another process of this cluster. Only such a sender has a lineage to compare.
+  bool IsFromPeer(const swim::Message& message, const std::optional<Stamp>& stamp) const;
   Session& SessionOf(const swim::Node& node, uint64_t token);
-  // Returns whether the peer lacks something that a reply would tell it.
+  // Takes in the stamp. Returns whether the peer lacks something that a reply would tell it.
   bool Update(Session& session, const Stamp& stamp) const;
+  // Gives SWIM the held messages that it may see. `accepts` is the result of Accepts.
+  void ReleaseHeldMessages(Instant now, Session& session, bool accepts, Effects& effects) const;
+  bool ShowsReusedGeneration(const Stamp& stamp) const;
+  // The latest mark that this node has seen of the peer's directory, or null.
   const Mark* SeenOf(const swim::Node& node) const;
+  // Whether this directory has been in the state that a peer has seen.
   bool HasPassed(const Mark& seen) const;
   // None until the peer has answered.
   std::optional<bool> PeerHasPassed(const Session& session) const;
@@ -99,18 +118,22 @@ class Lineage {
   bool HasRival(const Session& session) const;
   bool BothPassed(const Session& session) const;
   bool Accepts(const Session& session) const {
-    return session.process.token() == 0 || (BothPassed(session) && !HasRival(session));
+    return !session.sends_stamps() || (BothPassed(session) && !HasRival(session));
   }
   bool IsSeedOrMember(const swim::Node& node) const;
   // Whether all storage nodes that this node remembers are outdated, or most of them are and run regardless.
   bool ClusterWasRolledBack() const;
-  void Report(Instant now, Session& session, Effects& effects);
-  // Returns whether the peer's process is new.
+  // Reports a check that either side has failed. It may end this node, or keep it out of Raft.
+  void ReportDivergence(Instant now, Session& session, Effects& effects);
+  void RecordObjection(Instant now, const Session& witness);
+  // Records how far an accepted peer has got. Returns whether the peer's process is new.
   bool Remember(const Session& session);
   bool HasHeardFromAll(const std::set<std::string>& accepted) const;
   internal::v1::LineageFile FileWith(uint64_t progress) const;
   void Save(uint64_t progress, Effects& effects);
+  // Ends the grace period if it may. From then on, it updates the Raft peers and saves this process's progress.
   void Refresh(Instant now, Effects& effects);
+  void SaveProgressIfDue(Instant now, Effects& effects);
   void Send(const std::string& address, decltype(swim::Message::body) body, bool reply, Effects& effects) const;
 
   const swim::Swim& swim_;
@@ -118,17 +141,19 @@ class Lineage {
   const Duration period_;  // the unit of waiting for peers: the probe period, or its default if that is longer
   const Instant started_;
   const std::function<bool()> is_storage_node_;
-  internal::v1::LineageFile file_;  // without this process
-  Mark self_;                       // its progress is what is on the disk
-  bool settled_ = false;            // the grace period is over
-  bool refused_ = false;            // the process may take a while to end
-  bool met_storage_node_ = false;   // one has been a Raft peer, so this node may be part of a quorum
-  std::optional<uint64_t> saving_;  // the progress that is being written
-  Instant next_save_ = Instant::FromNanos(INT64_MIN);
+  // The directory's earlier processes, and what it has seen of its peers. FileWith adds this process.
+  internal::v1::LineageFile file_;
+  // This process. Its progress rises only after a save, or a crash would make the directory look rolled back.
+  Mark self_;
+  bool settled_ = false;            // whether the grace period is over; an objection clears it again
+  bool refused_ = false;            // whether this process must end; it may take a while, and accepts nothing meanwhile
+  bool met_storage_node_ = false;   // whether one has ever been a Raft peer, so that this node may be part of a quorum
+  std::optional<uint64_t> saving_;  // the progress that is being written, from Save to OnSaved
+  Instant next_save_ = kLongAgo;    // a peer's new process makes it due at once
   std::map<std::string, Session> sessions_;  // by address
-  std::set<std::string> raft_peers_;
-  std::set<std::string> objectors_;  // the addresses of the application nodes that keep this node out of Raft
-  Instant objection_ends_ = Instant::FromNanos(INT64_MIN);
+  std::set<std::string> raft_peers_;         // the addresses that Refresh has last announced
+  std::set<std::string> objectors_;          // the addresses of the application nodes that keep this node out of Raft
+  Instant objection_ends_ = kLongAgo;        // when Tick clears `objectors_`, unless an objection is renewed
 };
 
 }  // namespace troupe

@@ -32,11 +32,14 @@ absl::Status NotHostedError(const std::string& actor) {
   return Undelivered(CallError::HOST_UNAVAILABLE, "the worker that hosted " + actor + " has left");
 }
 
-// A worker of release 0.3 runs all turns before it reports any. It gets as many as take half a second.
+// A worker of release 0.3 runs all turns of an invocation before it reports any, so finished turns wait for slow ones.
+// It therefore gets only as many turns as fit into a short time, at the pace of its last invocation.
 int NextInvocationSize(int turns, Duration took) {
+  constexpr Duration kTargetTime = absl::Milliseconds(500);
+  constexpr int64_t kMaxGrowthFactor = 4;
   constexpr int64_t kLargest = 64;
-  const int64_t fit = turns * absl::Milliseconds(500) / std::max(took, absl::Milliseconds(1));
-  return static_cast<int>(std::clamp<int64_t>(fit, 1, std::min<int64_t>(4L * turns, kLargest)));
+  const int64_t fit = turns * kTargetTime / std::max(took, absl::Milliseconds(1));
+  return static_cast<int>(std::clamp<int64_t>(fit, 1, std::min<int64_t>(kMaxGrowthFactor * turns, kLargest)));
 }
 
 }  // namespace
@@ -50,9 +53,10 @@ WorkerHost::Type::Type(WorkerType declaration, const WorkerEnv& env)
 void WorkerHost::Handle(WorkerRequest message, Context& context) {
   actor::v1::HostRequest& request = message.request;
   abandoned_.UpdateLeftover(context.self().id().value, request);
+  // This is the first request. If it has no `open`, it declares no types, which Open rejects.
   if (types_.empty()) return Open(std::move(*request.mutable_open()), context);
   if (request.has_open()) return End(absl::InvalidArgumentError("a worker declares its types only once"), context);
-  draining_ |= request.drain();
+  if (request.drain()) draining_ = true;
   if (request.drain() || request.has_leftover()) UpdateCapacity();
   for (actor::v1::InvocationResult& result : *request.mutable_results()) Complete(std::move(result), context);
   if (Invariants::enabled()) CheckInvariants();
@@ -72,7 +76,8 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
                [this, context](const absl::Status& attached) mutable {
                  if (!attached.ok()) return End(attached, context);
                  opened_ = true;
-                 UpdateCapacity();  // it is in the table by now
+                 // The worker is in the WorkerTable only now. This offers it the batches that are already waiting.
+                 UpdateCapacity();
                  Flush();
                  context.Every(kWorkerTickInterval, WorkerTick{});
                });
@@ -80,12 +85,12 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
 
 void WorkerHost::UpdateCapacity() {
   const size_t usable = concurrency_ - std::min(concurrency_, abandoned_.size());
-  const size_t capacity = concurrency_ == 0 ? kMaxInvocations : usable;
+  const size_t capacity = declares_concurrency() ? usable : kMaxInvocations;
   if (self_) env_.batches->SetWorker(self_, behind_ ? 0 : capacity, draining_);
 }
 
 void WorkerHost::UpdateStall(Instant now) {
-  if (concurrency_ == 0 || abandoned_.size() < concurrency_) last_usable_ = now;
+  if (!declares_concurrency() || abandoned_.size() < concurrency_) last_usable_ = now;
   env_.workers->SetStalled(self_.id(), now - last_usable_ >= kWorkerStallTime);
 }
 
@@ -94,31 +99,49 @@ absl::Status WorkerHost::LostError(const std::string& actor, const char* what, b
   return InterruptedError(repeatable, absl::StrCat("the worker ", name, "that hosts ", actor, " ", what));
 }
 
+bool WorkerHost::IsBacklogged() const {
+  return running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
+         outgoing_bytes_ >= kFullWorkerMessageBytes;
+}
+
 void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   BatchProgress& progress = *hosted.progress;
   pb::TurnBatch& batch = progress.batch();
   const std::string& actor = batch.actor();
   const auto found = types_.find(TypeOfActor(actor));
   if (found == types_.end()) return progress.Refuse(NotHostedError(actor));
-  if (draining_ && PriorityOf(batch) <= kAskPriority) return (void)progress.Withdraw();
-  if (running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
-      outgoing_bytes_ >= kFullWorkerMessageBytes) {
+  // The batch got its place before the worker began to drain. Only nested asks still run, because the handlers that the
+  // worker wants to finish may be waiting for them.
+  if (draining_ && PriorityOf(batch) <= kAskPriority) {
+    progress.Withdraw();
+    return;
+  }
+  if (IsBacklogged()) {
     behind_ = true;
     UpdateCapacity();
     return progress.Fail(
         Undelivered(CallError::OVERLOADED, "the worker that hosts " + actor + " is behind: retry later"));
   }
+
   Type& type = found->second;
+  // The batch may have been withdrawn or abandoned while it was in the mailbox.
   if (!progress.Begin(type.rules, context.Now())) return;
   if (const absl::Status capable = CheckCapable(type.declared, batch); !capable.ok()) return progress.Refuse(capable);
-  // Only a turn shows whether the worker can decode the state, so a new worker is assumed to.
+  // The owner of a suspended actor asks whether its state is readable by now. Only a turn would show that, so a worker
+  // is assumed to decode the state if it has connected after the suspension, and not otherwise.
   if (batch.suspended_ms() >= connected_ms_ && batch.suspended_ms() != 0) {
     return progress.Refuse(SuspendedError(actor, "the worker could not decode its state"));
   }
+
   Instance* const instance = Activate(type, progress, context.Now());
-  pb::TurnResults last;
-  last.set_needs_load(instance == nullptr);
-  if (instance == nullptr || batch.turns().empty()) return progress.Finish(last);
+  if (instance == nullptr) {
+    pb::TurnResults nothing_run;
+    nothing_run.set_needs_load(true);
+    return progress.Finish(nothing_run);
+  }
+  // A batch without turns only reserves a place or checks the state.
+  if (batch.turns().empty()) return progress.Finish();
+  // An invalid first turn fails here, without the worker. The turns after it come again in the next batch.
   if (const auto method = SelectMethod(type.declared, actor, batch.turns(0)); !method.ok()) {
     StartTurnSpan(*env_.tracer, actor, *batch.mutable_turns(0)).End(method.status());
     progress.Add(FailedTurn(method.status()), context.Now());
@@ -132,19 +155,21 @@ WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, 
   pb::TurnBatch& batch = progress.batch();
   const std::string& actor = batch.actor();
   Instance* found = type.instances.Find(actor);
-  // An owner sends a busy instance another batch only after giving up on the first.
+  // An instance that has missed a turn has the wrong state. A busy one is useless too, since an owner sends it another
+  // batch only after giving up on the first.
   if (found != nullptr && (!progress.Follows(found->owner, found->state_number) || found->invocation != 0)) {
-    Passivate(type, actor,
-              found->owner != batch.owner() || found->invocation == 0 ? PassivationReason::kMoved
-                                                                      : PassivationReason::kFailed);
+    const bool given_up = found->owner == batch.owner() && found->invocation != 0;
+    Passivate(type, actor, given_up ? PassivationReason::kFailed : PassivationReason::kMoved);
     found = nullptr;
   }
+  // The owner has left out the state, because it counted on an instance that is gone.
   if (batch.durable() && !batch.has_load() && found == nullptr) return nullptr;
+  // The scheduler has checked this too, but a run may have been abandoned since, even by the passivation above.
   if (env_.batches->abandoned_runs().Blocks(progress.worker(), batch)) return nullptr;
   if (found == nullptr) {
     ++type.stats.activations;
     ++type.stats.active;
-    found = &type.instances.Use(actor, 0, now);
+    found = &type.instances.Use(actor, /*bytes=*/0, now);
     *found = {.id = ++last_id_, .owner = batch.owner()};
   }
   found->state_number = batch.state_after();
@@ -155,116 +180,166 @@ WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, 
 void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context) {
   BatchProgress& progress = *hosted.progress;
   pb::TurnBatch& batch = progress.batch();
+  if (Invariants::enabled()) CHECK_EQ(instance.invocation, 0U) << "Activate replaces a busy instance";
+  instance.invocation = ++last_id_;
   actor::v1::Invocation& invocation = *outgoing_.add_invocations();
-  invocation.set_id(instance.invocation = ++last_id_);
+  invocation.set_id(instance.invocation);
   invocation.set_actor(batch.actor());
   invocation.set_instance(instance.id);
   invocation.set_state_json(instance.state.protobuf());
   invocation.set_schema_version(instance.state.version());
   invocation.set_version(batch.version());
   invocation.set_time_ms(batch.time_ms());
+  std::map<int, TraceSpan> spans = AddTurns(type, instance, progress, invocation);
+  const int sent_turns = invocation.turns_size();
+  if (Invariants::enabled()) CHECK_GT(sent_turns, 0) << "the first turn was checked before";
+  SetCallers(batch, *invocation.mutable_turns(0));
+
+  // The turns that were not sent come again in the next batch.
+  batch.mutable_turns()->DeleteSubrange(sent_turns, batch.turns_size() - sent_turns);
+  progress.SetStartedTurns(sent_turns);
+  // Among several turns, a timeout cannot be blamed on one until a partial result says which is running.
+  progress.SetTurnKnown(declares_concurrency() && sent_turns == 1);
+  running_.emplace(
+      invocation.id(),
+      Running{.type = &type, .hosted = std::move(hosted), .began = context.Now(), .spans = std::move(spans)});
+  outgoing_bytes_ += invocation.ByteSizeLong();
+  FlushSoon(context);
+}
+
+std::map<int, TraceSpan> WorkerHost::AddTurns(const Type& type, const Instance& instance, BatchProgress& progress,
+                                              actor::v1::Invocation& invocation) const {
+  pb::TurnBatch& batch = progress.batch();
   std::map<int, TraceSpan> spans;
-  // An invalid or blocked turn and those after it come again in the next batch.
   for (pb::TurnBatch::Turn& turn : *batch.mutable_turns()) {
-    if (concurrency_ == 0 && invocation.turns_size() == instance.max_turns) break;
-    if (!SelectMethod(type.declared, batch.actor(), turn).ok()) break;
     const int position = invocation.turns_size();
+    if (!declares_concurrency() && position == instance.max_turns) break;
+    // Turns run in order, so an invalid or blocked turn ends the invocation. It is dealt with as the first turn of the
+    // next batch. Activate has checked that this batch's first turn is not blocked.
+    if (!SelectMethod(type.declared, batch.actor(), turn).ok()) break;
     if (position > 0 && env_.batches->abandoned_runs().Blocks(progress.worker(), batch, position)) break;
     if (TraceSpan span = StartTurnSpan(*env_.tracer, batch.actor(), turn)) {
       spans.emplace(position, std::move(span));
     }
     *invocation.add_turns() = InvocationTurnOf(batch.actor(), turn);
   }
-  // An SDK starts an invocation on a lent place only if that has callers.
-  auto& callers = *invocation.mutable_turns(0)->mutable_callers();
+  return spans;
+}
+
+// An SDK starts an invocation on a lent place only if the invocation has callers.
+void WorkerHost::SetCallers(const pb::TurnBatch& batch, actor::v1::Invocation::Turn& first) const {
+  auto& callers = *first.mutable_callers();
+  // A nested ask may be waiting behind a first turn that has no callers itself.
   if (callers.empty()) callers = batch.callers();
   // If a nested ask has overtaken the batch since that got its place, the two have swapped places. Without callers, the
   // worker would queue the batch behind handlers that may ask its actor, which is a deadlock.
-  const bool overtaken = concurrency_ != 0 && running_.size() + abandoned_.size() >= concurrency_;
+  const bool overtaken = declares_concurrency() && running_.size() + abandoned_.size() >= concurrency_;
   if (overtaken && callers.empty()) *callers.Add() = batch.actor();
-  batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
-  progress.SetStartedTurns(invocation.turns_size());
-  progress.SetTurnKnown(concurrency_ != 0 && invocation.turns_size() == 1);
-  running_.emplace(invocation.id(), Running{&type, std::move(hosted), context.Now(), std::move(spans)});
-  outgoing_bytes_ += invocation.ByteSizeLong();
-  FlushSoon(context);
 }
 
 void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) {
   const auto entry = running_.find(result.id());
   if (entry == running_.end()) {
+    // Nobody wants the results of an abandoned invocation, but its end frees a place.
     if (abandoned_.OnResult(result)) UpdateCapacity();
     return;
   }
   Running& running = entry->second;
   Type& type = *running.type;
+  // This is a copy, because erasing `running` may destroy the batch.
   const std::string actor = running.hosted.progress->batch().actor();
-  // An invocation ends with its instance, so that is there.
-  Instance& instance = *type.instances.Find(actor);
+  Instance* const instance = type.instances.Find(actor);
+  CHECK(instance != nullptr) << "Passivate removes an instance and its invocation together";
   const Instant now = context.Now();
+
+  const bool still_running = result.more();
   const int reported = running.collected + result.turns_size();
-  if (result.more()) running.current = reported;
-  const bool wants_more = Collect(running, result, instance, now);
-  if (result.more() && wants_more) return running.hosted.progress->SetTurnKnown(true);
+  if (still_running) running.current = reported;
+  const bool wants_more = Collect(running, result, *instance, now);
+  if (still_running && wants_more) return running.hosted.progress->SetTurnKnown(true);
+
   running.hosted.progress->Finish();
-  const bool abandoned = running.hosted.progress->stopped() || running.collected < reported;
+  // An instance that has run, or is running, a turn that the owner does not take is ahead of the actor's real state.
+  const bool diverged = running.hosted.progress->stopped() || running.collected < reported || still_running;
   const bool requested = running.passivates;
-  if (!result.more()) {
+  // An invocation that is still running stays in `running_`, so that Passivate counts its handler as abandoned.
+  if (!still_running) {
     type.stats.turn_nanos.Record(static_cast<uint64_t>(now.nanos() - running.began.nanos()));
-    instance.max_turns = NextInvocationSize(std::max(running.collected, 1), now - running.began);
-    instance.invocation = 0;
+    instance->max_turns = NextInvocationSize(std::max(running.collected, 1), now - running.began);
+    instance->invocation = 0;
     running_.erase(entry);
   }
-  if (const bool failed = result.more() || abandoned; failed || requested) {
-    Passivate(type, actor, failed ? PassivationReason::kFailed : PassivationReason::kRequested);
+  if (diverged || requested) {
+    Passivate(type, actor, diverged ? PassivationReason::kFailed : PassivationReason::kRequested);
     return FlushSoon(context);
   }
-  type.instances.Use(actor, instance.state.protobuf().size(), now);
+  type.instances.Use(actor, instance->state.protobuf().size(), now);
   Evict(type, context);
 }
 
 bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, Instance& instance, Instant now) const {
-  Type& type = *running.type;
   const pb::TurnBatch& batch = running.hosted.progress->batch();
   BatchProgress& progress = *running.hosted.progress;
   if (running.collected == 0 && !result.state_error().empty()) {
     progress.Refuse(SuspendedError(batch.actor(), Quoted(result.state_error(), kMaxStateErrorBytes)));
     return false;
   }
+  // A worker must run at least one turn. If an empty result counted as success, the owner would repeat the batch
+  // forever.
   if (running.collected == 0 && result.turns().empty() && !result.more()) {
     progress.Fail(LostError(batch.actor(), "has run no turn"));
     return false;
   }
-  for (actor::v1::InvocationResult::Turn& reported : *result.mutable_turns()) {
+  for (int i = 0; i < result.turns_size(); ++i) {
+    // A faulty worker may report more turns than it was sent, or more bytes than a reply to the owner can hold.
     if (running.collected == batch.turns_size() || running.collected_bytes >= kFullWorkerMessageBytes) return false;
-    const int i = running.collected++;
-    const bool is_last = &reported == &*result.turns().rbegin() && !result.more();
-    const bool seeks_worker = reported.undecodable() && reported.code() != 0 && batch.movable() && is_last;
-    const bool passivates = reported.passivate() || reported.deletes_actor();
-    absl::StatusOr<pb::TurnResult> checked = TurnResultOf(type.declared, batch, i, std::move(reported), *env_.services);
-    pb::TurnResult turn = checked.ok() ? *std::move(checked) : RejectedTurn(checked.status());
-    const auto span = running.spans.find(i);
-    EndTurnSpan(span == running.spans.end() ? TraceSpan() : span->second, batch.turns(i), turn);
-    if (seeks_worker && i == 0) {
+    const bool ends_invocation = i + 1 == result.turns_size() && !result.more();
+    if (!CollectTurn(running, *result.mutable_turns(i), ends_invocation, instance, now)) return false;
+  }
+  return true;
+}
+
+bool WorkerHost::CollectTurn(Running& running, actor::v1::InvocationResult::Turn& reported, bool ends_invocation,
+                             Instance& instance, Instant now) const {
+  Type& type = *running.type;
+  BatchProgress& progress = *running.hosted.progress;
+  const pb::TurnBatch& batch = progress.batch();
+  const int index = running.collected++;
+  if (Invariants::enabled()) CHECK_LT(index, batch.turns_size()) << "only a turn that was sent is collected";
+  // Another worker may be able to decode the argument. The turn can move there only if no later one has run here.
+  const bool seeks_worker = reported.undecodable() && reported.code() != 0 && batch.movable() && ends_invocation;
+  const bool passivates = reported.passivate() || reported.deletes_actor();
+
+  absl::StatusOr<pb::TurnResult> checked =
+      TurnResultOf(type.declared, batch, index, std::move(reported), *env_.services);
+  pb::TurnResult turn = checked.ok() ? *std::move(checked) : RejectedTurn(checked.status());
+  const auto span = running.spans.find(index);
+  EndTurnSpan(span == running.spans.end() ? TraceSpan() : span->second, batch.turns(index), turn);
+
+  if (seeks_worker) {
+    // A refusal says that nothing has run. So a later turn is only left out, and comes again as the first of a batch.
+    if (index == 0) {
+      // The owner goes back to this state after a refusal. An instance that was made just for this turn is not kept.
       instance.state_number = batch.state_before();
       running.passivates = !instance.has_run;
       progress.Refuse(ResultOfOutcome(turn.outcome()).status(), /*undecodable=*/true);
     }
-    if (seeks_worker) return false;
-    instance.has_run = true;
-    running.collected_bytes += turn.ByteSizeLong();
-    if (turn.deletes_state() || turn.has_state()) instance.state = turn.state();
-    const bool failed = turn.outcome().has_failure();
-    const bool throttled = !turn.booking().empty();
-    if (!progress.Add(std::move(turn), now)) return false;
-    ++type.stats.turns;
-    if (failed && !throttled) ++type.stats.failed_turns;
-    if (!failed && passivates) running.passivates = true;
-    // The worker's later turns may have seen the state of one that was denied or rejected, and the next message of an
-    // inbox must wait for this one. Only a durable turn may run again.
-    if (failed && batch.durable()) return false;
+    return false;
   }
-  return true;
+
+  instance.has_run = true;
+  running.collected_bytes += turn.ByteSizeLong();
+  if (turn.deletes_state() || turn.has_state()) instance.state = turn.state();
+  const bool failed = turn.outcome().has_failure();
+  const bool throttled = !turn.booking().empty();
+  if (!progress.Add(std::move(turn), now)) return false;
+  ++type.stats.turns;
+  if (failed && !throttled) ++type.stats.failed_turns;
+  if (!failed && passivates) running.passivates = true;
+  // The worker's later turns may have seen the state of one that was denied or rejected, and the next message of an
+  // inbox must wait for this one. So they are discarded, but only for a durable actor, whose turns may run again.
+  const bool discards_later_turns = failed && batch.durable();
+  return !discards_later_turns;
 }
 
 absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Context&) {
@@ -282,6 +357,7 @@ absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Co
     *report.mutable_messages() = DescribePublicMethods(type.declared);
     return report;
   }
+  // The call is checked as the turn that it would become.
   pb::TurnBatch::Turn turn;
   *turn.mutable_call() = query.check();
   if (query.from_actor()) turn.set_sender(query.actor());  // any sender allows internal methods
@@ -293,18 +369,27 @@ absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Co
 void WorkerHost::Handle(const pb::DropInstance& drop, Context& context) {
   const auto found = types_.find(TypeOfActor(drop.actor()));
   if (found == types_.end()) return;
+  // An owner names a worker when the actor has left that worker, and none when the actor is deleted.
   Passivate(found->second, drop.actor(), drop.has_worker() ? PassivationReason::kMoved : PassivationReason::kRequested);
   FlushSoon(context);
 }
 
-void WorkerHost::Handle(WorkerTick, Context& context) {
+void WorkerHost::CancelStoppedInvocations() {
   for (auto next = running_.begin(); next != running_.end();) {
+    // The iterator moves on first, because Passivate erases this entry.
     Running& running = (next++)->second;
     if (!running.hosted.progress->stopped()) continue;
     ++running.type->stats.failed_turns;
     Passivate(*running.type, std::string(running.hosted.progress->batch().actor()), PassivationReason::kFailed);
   }
-  if (sink_->unread_bytes() <= kMaxUnreadByWorker && std::exchange(behind_, false)) UpdateCapacity();
+}
+
+void WorkerHost::Handle(WorkerTick, Context& context) {
+  CancelStoppedInvocations();
+  if (sink_->unread_bytes() <= kMaxUnreadByWorker && behind_) {
+    behind_ = false;
+    UpdateCapacity();
+  }
   for (auto& [name, type] : types_) Evict(type, context);
   UpdateStall(context.Now());
   Flush();
@@ -316,6 +401,7 @@ void WorkerHost::Evict(Type& type, Context& context) {
     const auto& item = *next++;
     const bool idle = context.Now() - item.used >= type.rules->idle_timeout;
     if (!idle && !type.instances.over_budget()) break;
+    // Passivating a busy instance would cancel its handler.
     if (item.value.invocation != 0) continue;
     Passivate(type, item.name, idle ? PassivationReason::kIdle : PassivationReason::kMemory);
     FlushSoon(context);
@@ -327,11 +413,15 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
   if (!instance.has_value()) return;
   if (const auto running = running_.extract(instance->invocation)) {
     BatchProgress& progress = *running.mapped().hosted.progress;
-    if (concurrency_ != 0 && self_)
+    // The handler keeps its place until the worker reports its end. No report need come from a worker that declares no
+    // concurrency, and none can come once the stream has ended.
+    if (declares_concurrency() && self_) {
       abandoned_.Add(progress.worker(), running.key(), progress.batch(), running.mapped().current);
+    }
     progress.Abandon("has replaced its instance");
     UpdateCapacity();
-    // A worker looks at `passivated` first, so it must have had the instance's last invocation.
+    // A worker handles a response's `passivated` before its invocations. If this invocation were in the same response,
+    // the worker would start it after the passivation, and never cancel it.
     Flush();
   }
   outgoing_.add_passivated(instance->id);
@@ -341,15 +431,20 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
 
 void WorkerHost::FlushSoon(Context& context) {
   if (outgoing_bytes_ >= kFullWorkerMessageBytes) return Flush();
-  // It queues behind the batches that are waiting. If the mailbox is full, the next tick flushes.
-  if (!std::exchange(flushing_, true)) context.self().Tell(FlushToWorker{});
+  if (flushing_) return;
+  flushing_ = true;
+  // The message queues behind the batches in the mailbox, so their invocations share one response. If the mailbox is
+  // full, the next tick flushes.
+  context.self().Tell(FlushToWorker{});
 }
 
 void WorkerHost::Flush() {
   flushing_ = false;
   if (!opened_) return;
   if (const std::string news = features_.Update(*env_.services); !news.empty()) sink_->Send(news);
-  if (std::exchange(outgoing_bytes_, 0) != 0) sink_->Send(std::exchange(outgoing_, {}).SerializeAsString());
+  if (outgoing_bytes_ == 0) return;
+  outgoing_bytes_ = 0;
+  sink_->Send(std::exchange(outgoing_, {}).SerializeAsString());
 }
 
 void WorkerHost::End(const absl::Status& status, Context& context) {
@@ -369,11 +464,13 @@ void WorkerHost::Stopping(Context& context) {
   env_.registry.Tell(DetachWorker{context.self().id()});
   sink_->Finish(absl::UnavailableError("this node is stopping: connect to another"));
   if (self_) env_.batches->SetWorker(std::exchange(self_, {}), std::nullopt, /*draining=*/true);
+  // A planned stop is not the fault of the running messages, so it must not make them suspects.
   const bool planned = draining_ || env_.batches->stopping();
   for (auto& [id, running] : running_) {
     const pb::TurnBatch& batch = running.hosted.progress->batch();
     running.hosted.progress->Fail(LostError(batch.actor(), "has disconnected", planned && batch.durable()));
   }
+  // The stream has ended, so the passivations below must send nothing.
   opened_ = false;
   for (auto& [name, type] : types_) {
     while (!type.instances.items().empty()) {

@@ -1,6 +1,11 @@
 // Stands for one worker, a process that hosts actor types through HostService. To owners it is a host like TypeHost.
 //
 // It keeps each active actor's state and sends it with every invocation, so a worker never has to undo a turn.
+//
+// The BatchScheduler sends it a HostedBatch when the worker has a free place. The batch becomes one invocation on the
+// worker's stream, and the results that come back are checked (worker_turns.h) and passed on to the owner. An
+// invocation is cancelled by passivating its instance. Its handler may go on, and then keeps its place
+// (abandoned_handlers.h).
 #ifndef TROUPE_DURABLE_ACTORS_HOSTS_WORKER_HOST_H_
 #define TROUPE_DURABLE_ACTORS_HOSTS_WORKER_HOST_H_
 
@@ -43,8 +48,11 @@ struct WorkerEnv {
 };
 
 struct WorkerRequest {
+  // While it is held, the request's size counts towards the session's limit of unhandled bytes.
+  using UnhandledBytes = std::shared_ptr<void>;
+
   actor::v1::HostRequest request;
-  std::shared_ptr<void> counted;  // towards the session's limit, until the request is handled
+  UnhandledBytes counted;
 };
 struct FlushToWorker {};
 struct WorkerTick {};
@@ -64,14 +72,16 @@ class WorkerHost : public Actor<WorkerHost> {
   void Stopping(Context& context);
 
  private:
+  // An active actor in the worker, from Activate until Passivate.
   struct Instance {
-    uint64_t id = 0;
-    uint64_t owner = 0;
-    uint64_t state_number = 0;  // see TurnBatch
-    uint64_t invocation = 0;    // the one in flight, if any
-    int max_turns = 4;          // per invocation, if the worker reports only whole ones
-    bool has_run = false;
-    actor::v1::StoredState state;
+    uint64_t id = 0;            // the worker's name for it
+    uint64_t owner = 0;         // the only owner that it serves
+    uint64_t state_number = 0;  // the `state_after` of its last batch, which the next must have as `state_before`
+    uint64_t invocation = 0;    // its key in `running_`, or 0 while it is idle
+    // The size of the next invocation, if the worker declares no concurrency. Each finished invocation adjusts it.
+    int max_turns = 4;
+    bool has_run = false;          // set by the first turn that is passed on to the owner
+    actor::v1::StoredState state;  // as loaded, or after the last collected turn that has changed it
   };
   struct Type {
     Type(WorkerType declaration, const WorkerEnv& env);
@@ -81,29 +91,49 @@ class WorkerHost : public Actor<WorkerHost> {
     TypeStats& stats;
     LruTable<Instance> instances;
   };
+  // An invocation whose results are still wanted.
   struct Running {
     Type* type;
     HostedBatch hosted;  // the turns that were sent, without their payloads
     Instant began;
-    std::map<int, TraceSpan> spans;  // by the index of each sampled turn
-    int collected = 0;
-    size_t collected_bytes = 0;
-    bool passivates = false;
+    std::map<int, TraceSpan> spans;             // by the index of each sampled turn
+    int collected = 0;                          // how many of the first turns have had their results examined
+    size_t collected_bytes = 0;                 // the size of the results that were passed on to the owner
+    bool passivates = false;                    // the instance is to be dropped when the invocation ends
     std::optional<int> current = std::nullopt;  // the turn that is running, once the worker has said so
   };
 
+  // False for a worker of release 0.3. Such a worker reports only whole invocations, and need not report the end of an
+  // abandoned one.
+  bool declares_concurrency() const { return concurrency_ != 0; }
+
   void Open(actor::v1::HostRequest::Open open, Context& context);
+  // Whether so much is waiting for the worker that it must get no further invocation.
+  bool IsBacklogged() const;
   // Null if the batch must come again: with the state, or to wait for an abandoned run.
   Instance* Activate(Type& type, BatchProgress& progress, Instant now);
+  // The instance must be idle, and the worker must have the method of the batch's first turn.
   void Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context);
+  // Moves the payloads of the batch's first turns into `invocation`. Returns the spans of the sampled turns.
+  std::map<int, TraceSpan> AddTurns(const Type& type, const Instance& instance, BatchProgress& progress,
+                                    actor::v1::Invocation& invocation) const;
+  void SetCallers(const pb::TurnBatch& batch, actor::v1::Invocation::Turn& first) const;
+  // Handles a partial or the final result of an invocation.
   void Complete(actor::v1::InvocationResult result, Context& context);
-  // Passes the turns on to the owner. Returns false if that wants no more of them.
+  // These pass results on to the owner. They return false if no later turn of the invocation is wanted.
   bool Collect(Running& running, actor::v1::InvocationResult& result, Instance& instance, Instant now) const;
+  bool CollectTurn(Running& running, actor::v1::InvocationResult::Turn& reported, bool ends_invocation,
+                   Instance& instance, Instant now) const;
   // Tells the scheduler how many invocations the worker can run, besides those that were given up and have not ended.
   void UpdateCapacity();
   void UpdateStall(Instant now);
+  // Unless the error is `repeatable`, the owner takes it for a crash.
   absl::Status LostError(const std::string& actor, const char* what, bool repeatable = false) const;
+  // Cancels the invocations whose batches were stopped from outside, as by a turn timeout or the loss of their owner.
+  void CancelStoppedInvocations();
+  // Passivates the least recently used instances while they are idle for too long, or exceed the memory budget.
   void Evict(Type& type, Context& context);
+  // Drops the actor's instance, if it has one, and abandons that instance's invocation.
   void Passivate(Type& type, const std::string& actor, PassivationReason reason);
   void FlushSoon(Context& context);
   void Flush();
@@ -112,21 +142,31 @@ class WorkerHost : public Actor<WorkerHost> {
 
   const WorkerEnv env_;
   const std::shared_ptr<ClientSink> sink_;
+  // Empty until Open has accepted the worker's declarations. Afterwards no type is added or removed.
   std::map<std::string, Type, std::less<>> types_;
+  // By invocation ID, from Invoke until the final result arrives or the instance is passivated.
   std::unordered_map<uint64_t, Running> running_;
   AbandonedHandlers abandoned_{env_.batches->abandoned_runs()};
-  Address<WorkerHost> self_;  // from Open until it stops
-  std::string client_;
-  int64_t connected_ms_ = 0;
-  size_t concurrency_ = 0;  // 0 for a worker of release 0.3
-  Instant last_usable_;     // when it last had a place that no abandoned handler held
-  uint64_t last_id_ = 0;
+  Address<WorkerHost> self_;  // set while the scheduler knows this worker: from Open until Stopping
+
+  // Open sets these three.
+  std::string client_;        // the worker's name for itself, for error messages
+  int64_t connected_ms_ = 0;  // by the wall clock
+  size_t concurrency_ = 0;    // 0 if the worker declares none
+
+  Instant last_usable_;   // when a tick last found a place that no abandoned handler held
+  uint64_t last_id_ = 0;  // for both instances and invocations
+  // The invocations and passivations since the last Flush, and roughly their size.
   actor::v1::HostResponse outgoing_;
   size_t outgoing_bytes_ = 0;
-  bool flushing_ = false;
+  bool flushing_ = false;  // a FlushToWorker has been sent since the last Flush
+  // From when the registry has attached the worker until Stopping. Flush sends nothing outside that time.
   bool opened_ = false;
   AnnouncedFeatures features_;
-  bool behind_ = false;  // in reading its invocations
+  // Set when a batch finds the worker backlogged, and cleared by a tick once the worker has read enough. Meanwhile its
+  // capacity is 0.
+  bool behind_ = false;
+  // The worker has asked to drain. It gets only nested asks, and the stream ends once nothing is running.
   bool draining_ = false;
 };
 

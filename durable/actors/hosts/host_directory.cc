@@ -4,7 +4,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <tuple>
+#include <compare>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -19,6 +19,7 @@
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/store/routes.h"
+#include "support/invariants.h"
 
 namespace troupe::durable {
 namespace {
@@ -27,9 +28,12 @@ namespace {
 constexpr char kDurableType[] = "troupe.durable";
 constexpr char kVolatileType[] = "troupe.virtual";
 
+// A cache of this size drops its unknown types.
 constexpr size_t kManyTypes = 4096;
 constexpr Duration kHostListLifetime = absl::Milliseconds(250);
 constexpr Duration kAvoidFailedHost = absl::Seconds(5);
+// The worker of a HostId that stands for all hosts of its node.
+constexpr uint64_t kWholeNode = 0;
 
 std::string NameOfType(std::string_view type, const std::string& node) {
   return "type/" + std::string(type) + "@" + node;
@@ -43,12 +47,27 @@ uint64_t HostRank(const std::string& actor, const std::string& node) {
   return XXH3_64bits_withSeed(actor.data(), actor.size(), XXH3_64bits(node.data(), node.size()));
 }
 
+// How well a node suits an actor. Greater is better, and an earlier field outweighs all later ones.
+struct HostNodeFitness {
+  bool reachable;
+  bool responsive;  // no request to it has failed lately
+  bool preferred;
+  uint64_t rank;
+
+  auto operator<=>(const HostNodeFitness&) const = default;
+};
+
+// Hosting an actor on its owner's node saves a round trip, so only a healthy node that is preferred does better.
+constexpr HostNodeFitness kOwnNodeFitness{
+    .reachable = true, .responsive = true, .preferred = false, .rank = UINT64_MAX};
+
 absl::Status HostRouteError(const absl::Status& error, const std::string& node) {
   return ClassifyRouteError(error, "the actor's host on node " + node);
 }
 
-// The report of the worker that has the instance, or else that of the first.
+// Asks the workers from the last to the first, until one has the actor's instance. If none has, the first one answers.
 void QueryWorkers(WorkerTable::Connections workers, pb::HostQuery query, Reply<pb::HostReport> reply) {
+  if (Invariants::enabled()) CHECK(!workers.empty()) << "the first worker always answers";
   const Address<WorkerHost> worker = workers.back()->worker;
   workers.pop_back();
   if (workers.empty()) return (void)worker.Forward(std::move(query), std::move(reply));
@@ -105,34 +124,49 @@ std::shared_ptr<const TurnRules> HostDirectory::RulesOf(std::string_view type) c
 
 HostDirectory::TypeHosts HostDirectory::Resolve(std::string_view type) const {
   TypeHosts hosts{.expires = executor_.Now() + kHostListLifetime};
-  std::optional<bool> live_durable;
+  std::optional<bool> live_durable;  // what the first live host says
   bool declared = false;
   bool built_in = false;
   for (const swim::Member& member : cluster_.Members()) {
     const std::string& node = member.node.name;
-    declared |= cluster_.Find(NameOfDeclaration(type, node)).has_value();
+    if (cluster_.Find(NameOfDeclaration(type, node)).has_value()) declared = true;
     const std::optional<Directory::Holder> host = cluster_.Find(NameOfType(type, node));
-    if (host.has_value()) hosts.durable = hosts.durable.value_or(host->type == kDurableType);
-    if (!host.has_value() || !host->reachable) continue;
-    live_durable = live_durable.value_or(host->type == kDurableType);
-    if (const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(node)); endpoint.ok())
+    if (!host.has_value()) continue;
+    // Even an unreachable host shows that the type exists, so that callers are not told that it is unknown.
+    const bool durable = host->type == kDurableType;
+    if (!hosts.durable.has_value()) hosts.durable = durable;
+    if (!host->reachable) continue;
+    if (!live_durable.has_value()) live_durable = durable;
+    if (const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(node)); endpoint.ok()) {
       hosts.nodes[node] = *endpoint;
+    }
     // A node's endpoint holds the names of the types that are built in, and other actors hold those of its workers.
-    if (const auto endpoint = cluster_.Find(EndpointName(node))) built_in |= endpoint->actor == host->actor;
+    const auto endpoint_holder = cluster_.Find(EndpointName(node));
+    if (endpoint_holder.has_value() && endpoint_holder->actor == host->actor) built_in = true;
   }
-  if (live_durable.has_value() || declared || catalog_.Contains(type)) hosts.durable = live_durable.value_or(true);
+  // On durability, a live host overrules the declarations and the catalog, which overrule an unreachable host.
+  if (live_durable.has_value()) {
+    hosts.durable = *live_durable;
+  } else if (declared || catalog_.Contains(type)) {
+    hosts.durable = true;
+  }
   hosts.in_workers = !built_in && (declared || !hosts.nodes.empty() || catalog_.RunsInWorkers(type));
   return hosts;
 }
 
 const HostDirectory::TypeHosts& HostDirectory::Find(std::string_view type) const {
-  // Clients can ask about any name.
-  if (types_.size() >= kManyTypes) std::erase_if(types_, [](const auto& each) { return !each.second.durable; });
+  // Clients can ask about any name, so the entries of unknown types would otherwise grow without a bound.
+  if (types_.size() >= kManyTypes) {
+    std::erase_if(types_, [](const auto& each) { return !each.second.durable.has_value(); });
+  }
   TypeHosts& known = types_[std::string(type)];
+  // An unknown type is resolved each time, so that it can be called as soon as it has a host.
   if (known.durable.has_value() && executor_.Now() < known.expires) return known;
   TypeHosts hosts = Resolve(type);
-  hosts.version = hosts.nodes == known.nodes && known.version != kNoHosts ? known.version : ++last_version_;
-  return known = std::move(hosts);
+  const bool unchanged = hosts.nodes == known.nodes && known.version != kNoHosts;
+  hosts.version = unchanged ? known.version : ++last_version_;
+  known = std::move(hosts);
+  return known;
 }
 
 absl::StatusOr<bool> HostDirectory::IsDurable(std::string_view type) const {
@@ -164,8 +198,8 @@ std::vector<std::string> HostDirectory::NodesOf(std::string_view type) const {
 std::string HostDirectory::HostOf(const std::string& actor, const std::string& owner) const {
   const std::vector<std::string> nodes = NodesOf(TypeOfActor(actor));
   if (std::ranges::count(nodes, owner) > 0) return owner;
-  return nodes.empty() ? ""
-                       : std::ranges::max(nodes, {}, [&](const std::string& node) { return HostRank(actor, node); });
+  if (nodes.empty()) return "";
+  return std::ranges::max(nodes, {}, [&](const std::string& node) { return HostRank(actor, node); });
 }
 
 Address<TypeHost> HostDirectory::LocalHostOf(const std::string& actor) const {
@@ -188,6 +222,7 @@ void HostDirectory::OnWorkerAttached(const std::string& type) {
 bool HostDirectory::upgraded() const { return routes_.shared_map()->version >= kProgressVersion; }
 
 bool HostDirectory::HasLaterOwner(const pb::TurnBatch& batch) const {
+  // Only a durable actor depends on its owner's commits. An owner of release 0.4 or earlier sends no term.
   if (!batch.durable() || batch.term() == 0) return false;
   const auto shard = static_cast<ShardId>(batch.shard());
   return routes_.HasSplit(shard) || routes_.LeaderWithTerm(shard).term.value() > batch.term();
@@ -207,19 +242,25 @@ std::optional<HostDirectory::Target> HostDirectory::Select(const std::string& ac
                                                            const std::string& preferred) {
   const std::string_view type = TypeOfActor(actor);
   std::optional<Target> best;
-  if (!HasRefused(excluded, node_, 0) && (FindLocal(type) != nullptr || !workers_.ConnectionsOf(type).empty()))
+  const bool can_run_here =
+      !HasRefused(excluded, node_, kWholeNode) && (FindLocal(type) != nullptr || !workers_.ConnectionsOf(type).empty());
+  if (can_run_here) {
     best = {.node = node_};
-  if (best.has_value() && (preferred.empty() || preferred == node_)) return best;
-  std::tuple<bool, bool, bool, uint64_t> best_rank(true, true, false, UINT64_MAX);
+    if (preferred.empty() || preferred == node_) return best;
+  }
+  HostNodeFitness best_fitness = kOwnNodeFitness;  // meaningful only while there is a `best`
   const Instant now = executor_.Now();
   MutexLock lock(mutex_);
   std::erase_if(avoided_, [now](const auto& node) { return node.second <= now; });
   for (const auto& [node, endpoint] : Find(type).nodes) {
-    if (node == node_ || HasRefused(excluded, node, 0)) continue;
-    const std::tuple rank(!cut_off_.contains(node), !avoided_.contains(node), node == preferred, HostRank(actor, node));
-    if (best.has_value() && rank <= best_rank) continue;
+    if (node == node_ || HasRefused(excluded, node, kWholeNode)) continue;
+    const HostNodeFitness fitness{.reachable = !cut_off_.contains(node),
+                                  .responsive = !avoided_.contains(node),
+                                  .preferred = node == preferred,
+                                  .rank = HostRank(actor, node)};
+    if (best.has_value() && fitness <= best_fitness) continue;
     best = {node, endpoint};
-    best_rank = rank;
+    best_fitness = fitness;
   }
   return best;
 }
@@ -230,8 +271,10 @@ void HostDirectory::SetCutOff(const std::set<std::string>& nodes) {
   ReleasableMutexLock lock(mutex_);
   cut_off_ = nodes;
   for (const auto& [id, call] : remote_calls_) {
-    if (nodes.contains(call.node) && std::ranges::any_of(Find(call.type).nodes, reachable))
+    // Failing a call helps only if its retry has another node to go to.
+    if (nodes.contains(call.node) && std::ranges::any_of(Find(call.type).nodes, reachable)) {
       failures.push_back(call.fail);
+    }
   }
   lock.Unlock();
   for (const auto& fail : failures) fail();
@@ -242,52 +285,70 @@ Future<ResultOf<M>> HostDirectory::AskRemote(const Target& target, M message, Du
   auto [future, promise] = MakeFuture<ResultOf<M>>();
   const auto reply = std::make_shared<Reply<ResultOf<M>>>(std::move(promise));
   ReleasableMutexLock lock(mutex_);
-  const auto answer = [this, reply, explain, id = ++last_call_, node = target.node](Outcome<ResultOf<M>> result) {
+  const uint64_t id = ++last_call_;
+  const auto answer = [this, reply, explain, id, node = target.node](Outcome<ResultOf<M>> result) {
+    // A host's errors have a CallError, and those of the transport have none.
     const bool from_host = result.ok() || CallErrorOf(result.status()).has_value();
     ReleasableMutexLock answer_lock(mutex_);
-    if (remote_calls_.erase(id) == 0) return;
-    if (absl::IsUnavailable(result.status()) || absl::IsUnknown(result.status()))
+    const bool answered_before = remote_calls_.erase(id) == 0;
+    if (answered_before) return;
+    if (from_host) {
+      avoided_.erase(node);
+    } else if (absl::IsUnavailable(result.status()) || absl::IsUnknown(result.status())) {
       avoided_[node] = executor_.Now() + kAvoidFailedHost;
-    if (from_host) avoided_.erase(node);
+    }
     answer_lock.Unlock();
-    from_host ? (*reply)(std::move(result)) : (*reply)(explain(result.status(), node));
+    if (from_host) {
+      (*reply)(std::move(result));
+    } else {
+      (*reply)(explain(result.status(), node));
+    }
   };
-  remote_calls_[last_call_] = {target.node, std::string(TypeOfActor(message.actor())),
-                               [answer] { answer(absl::UnknownError("the link to its node is broken")); }};
+  auto fail = [answer] { answer(absl::UnknownError("the link to its node is broken")); };
+  remote_calls_[id] = {.node = target.node, .type = std::string(TypeOfActor(message.actor())), .fail = std::move(fail)};
   lock.Unlock();
   target.endpoint.Ask(std::move(message), timeout).Then(answer);
   return std::move(future);
 }
 
+void HostDirectory::OnPlaceReserved(std::string_view type, const std::string& node) {
+  MutexLock lock(mutex_);
+  avoided_.erase(node);
+  // A new host can reserve a place before the cached list has it. The batch would then go elsewhere, and the place
+  // would be idle until it expires.
+  if (!Find(type).nodes.contains(node)) types_[std::string(type)].expires = executor_.Now();
+}
+
 Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch&& batch, Target& target) {
   const std::string_view type = TypeOfActor(batch.actor());
+  // A resumption goes to the `target` that its batch went to.
   if (!batch.has_resume()) {
-    if (batch.has_place()) {
-      MutexLock lock(mutex_);
-      avoided_.erase(batch.place().node());
-      // A new host can reserve a place before the cached list has it. That place would be idle until it expires.
-      if (!Find(type).nodes.contains(batch.place().node())) types_[std::string(type)].expires = executor_.Now();
-    }
+    if (batch.has_place()) OnPlaceReserved(type, batch.place().node());
     const bool built_in = FindLocal(type) != nullptr;
+    // A durable actor of a built-in type runs beside its owner, which has its state. Any other follows its instance.
     const std::string& home = built_in && batch.durable() ? node_ : batch.last_host().node();
-    std::optional<Target> selected =
-        Select(batch.actor(), batch.refused_by(), batch.has_place() ? batch.place().node() : home);
+    const std::string& preferred = batch.has_place() ? batch.place().node() : home;
+    std::optional<Target> selected = Select(batch.actor(), batch.refused_by(), preferred);
     if (!selected.has_value()) {
       pb::TurnResults results;
       results.set_no_host_left(true);
       return ResolvedFuture<pb::TurnResults>(std::move(results));
     }
     target = *std::move(selected);
-    if (!built_in || target.endpoint) batch.mutable_last_host();
+    // An absent `last_host` stands for the owner's own process. Any other host needs the field, even if it is empty, or
+    // it would not name itself in its results, and might continue with an outdated instance.
+    const bool leaves_process = !built_in || target.endpoint;
+    if (leaves_process) batch.mutable_last_host();
   }
   if (!target.endpoint) {
     auto [future, reply] = MakeFuture<pb::TurnResults>();
     batches_.Run(std::move(batch), std::move(reply));
     return std::move(future);
   }
-  // A worker's handler cannot crash its node. Only the host can tell that a resumed batch has not begun.
-  const auto explain = [harmless = batch.durable() && catalog_.RunsInWorkers(type), resumed = batch.has_resume()](
-                           const absl::Status& error, const std::string& node) {
+  // A worker's handler cannot crash its node, so the loss of that node must not make a durable message a suspect.
+  const bool harmless = batch.durable() && catalog_.RunsInWorkers(type);
+  const auto explain = [harmless, resumed = batch.has_resume()](const absl::Status& error, const std::string& node) {
+    // Even if a resumption was not delivered, its batch may have begun. UNKNOWN is classified as "maybe delivered".
     absl::Status lost = HostRouteError(resumed ? absl::UnknownError(error.message()) : error, node);
     return harmless ? InterruptedError(/*repeatable=*/true, CauseOf(lost)) : lost;
   };
@@ -299,6 +360,7 @@ void HostDirectory::Withdraw(const Target& target, const std::string& actor, uin
   request.set_actor(actor);
   request.set_owner(owner);
   if (!target.endpoint) return batches_.Withdraw(request);
+  // An older node does not know this message. There the owner withdraws the batch with its next resumption.
   if (upgraded()) target.endpoint.Tell(std::move(request));
 }
 
@@ -308,7 +370,7 @@ void HostDirectory::ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended)
   report.set_callers(static_cast<uint32_t>(ask.callers_size()));
   report.set_id(id);
   report.set_ended(ended);
-  // After a change of leader, an actor can run on two nodes.
+  // All hosts of the type are told, because after a change of leader an actor can run on two nodes.
   batches_.OnHandlerAsk(report);
   for (const Target& peer : PeersOf(TypeOfActor(report.actor()))) peer.endpoint.Tell(report);
 }
@@ -321,6 +383,7 @@ Future<pb::HostReport> HostDirectory::Query(pb::HostQuery query, Duration timeou
   Future<pb::HostReport> first = QueryNode(target->node, query, timeout);
   std::move(first).Then([this, deadline = executor_.Now() + timeout, query = std::move(query), tried = std::move(tried),
                          reply = std::move(promise)](absl::StatusOr<pb::HostReport> report) mutable {
+    // Nodes may have different versions of the type, so another may know the message.
     const bool unknown = ErrorOfCall(report.status()).reason() == CallError::UNKNOWN_MESSAGE;
     if (!unknown || !Select(query.actor(), tried).has_value()) return reply(std::move(report));
     Query(std::move(query), deadline - executor_.Now(), std::move(tried)).Then(std::move(reply));
@@ -328,15 +391,23 @@ Future<pb::HostReport> HostDirectory::Query(pb::HostQuery query, Duration timeou
   return std::move(future);
 }
 
+pb::HostReport HostDirectory::ReportProgress(const std::string& actor) const {
+  pb::HostReport report;
+  const auto batches = batches_.BatchesOf(actor);
+  // Only the newest batch counts, because the owner has given up on earlier ones, and will not fetch their results.
+  report.set_owner_is_behind(!batches.empty() && std::ranges::max(batches, {}, &BatchProgress::id)->OwnerIsBehind());
+  report.set_running(std::ranges::any_of(batches, &BatchProgress::IsRunning));
+  return report;
+}
+
 void HostDirectory::QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply) {
-  if (pb::HostReport report; query.progress()) {
-    const auto batches = batches_.BatchesOf(query.actor());
-    report.set_owner_is_behind(!batches.empty() && std::ranges::max(batches, {}, &BatchProgress::id)->OwnerIsBehind());
-    report.set_running(std::ranges::any_of(batches, &BatchProgress::IsRunning));
-    return reply(std::move(report));
+  if (query.progress()) return reply(ReportProgress(query.actor()));
+  if (const Address<TypeHost> host = LocalHostOf(query.actor())) {
+    (void)host.Forward(std::move(query), std::move(reply));
+    return;
   }
-  if (const Address<TypeHost> host = LocalHostOf(query.actor()))
-    return (void)host.Forward(std::move(query), std::move(reply));
+  // A check needs only the worker that fits its message best. Any other query looks for the instance in all workers,
+  // and falls back on that one.
   pb::BatchNeeds needs;
   needs.add_messages(query.check().message());
   auto workers = query.has_check() ? WorkerTable::Connections() : workers_.ConnectionsOf(TypeOfActor(query.actor()));
@@ -375,8 +446,11 @@ void HostDirectory::DropInstanceHere(const pb::DropInstance& drop) {
   for (const auto& each : workers_.ConnectionsOf(TypeOfActor(drop.actor()))) {
     if (!drop.has_worker() || drop.worker() == each->worker.id().value) each->worker.Tell(drop);
   }
+  // With a worker, the actor has only moved, and its batch at the new host must go on. An empty name would select the
+  // batches of all actors.
   if (drop.has_worker() || drop.actor().empty()) return;
-  // A handler that blocks its host's thread would keep that from seeing the message.
+  // The actor is being deleted. A handler that blocks its host's thread would keep the host from seeing the message, so
+  // the handler is asked to stop from here.
   for (const auto& progress : batches_.BatchesOf(drop.actor())) progress->Abandon("has dropped the deleted actor");
 }
 

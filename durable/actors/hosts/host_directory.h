@@ -1,4 +1,5 @@
-// Which nodes host which types of virtual actors, and the way to their hosts.
+// Knows which nodes host which types of virtual actors, and routes an owner's batches and queries to one of them. On
+// that node, the BatchScheduler chooses among the hosts.
 #ifndef TROUPE_DURABLE_ACTORS_HOSTS_HOST_DIRECTORY_H_
 #define TROUPE_DURABLE_ACTORS_HOSTS_HOST_DIRECTORY_H_
 
@@ -55,7 +56,7 @@ class HostDirectory {
   const WorkerTable& workers() const { return workers_; }
   TypeCatalog& catalog() { return catalog_; }
   const TypeCatalog& catalog() const { return catalog_; }
-  // A shard has the head of such an actor.
+  // Records that a shard stores an actor of this type.
   void NoteStored(std::string_view type);
   BatchScheduler& batches() { return batches_; }
   // These claim `type/TYPE@NODE` and `declared/TYPE@NODE` until the holder terminates.
@@ -66,7 +67,7 @@ class HostDirectory {
   const VirtualType* FindLocal(std::string_view type) const;
   Address<TypeHost> LocalHostOf(const std::string& actor) const;
   std::vector<std::string> LocalTypes() const;
-  // Those of this process, or of its latest worker; null if neither hosts the type.
+  // The rules of the built-in type, or else of the worker that has connected here last; null if neither hosts the type.
   std::shared_ptr<const TurnRules> RulesOf(std::string_view type) const;
   // UNKNOWN_ACTOR if no node is known to host the type, or to have hosted it.
   absl::StatusOr<bool> IsDurable(std::string_view type) const;
@@ -74,14 +75,16 @@ class HostDirectory {
   absl::Status CheckEncoding(const actor::v1::Call& call) const;
   // The live nodes that host the type, ascending.
   std::vector<std::string> NodesOf(std::string_view type) const;
+  // Changes whenever the type's hosts may have changed. kNoHosts if no live node hosts the type.
   HostsVersion VersionOf(std::string_view type);
-  // For a type that is hosted.
+  // Forgets the cached hosts of a type that has a new worker on some node, which also changes its version.
   void OnWorkerAttached(const std::string& type);
 
   // Whether all nodes know the messages of cluster version 12.
   bool upgraded() const;
+  // Whether the batch's shard has split or elected another leader, so that its owner can no longer commit the results.
   bool HasLaterOwner(const pb::TurnBatch& batch) const;
-  // The other live nodes that host the type, if they do.
+  // The other live nodes that host the type and are not cut off. Empty until the cluster is `upgraded`.
   std::vector<Target> PeersOf(std::string_view type);
 
   // A batch goes to its reserved place, its instance, this node, or a node that the actor's name selects, and avoids
@@ -92,7 +95,7 @@ class HostDirectory {
   void ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended);
   // A check fails with UNKNOWN_MESSAGE only if it does on all nodes, apart from those `tried`.
   Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout, HostIds tried = {});
-  // For other nodes' requests, too.
+  // Answers from this node's hosts. Other nodes' queries end here too.
   void QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply);
   // Asks that node, if it hosts the type.
   Future<pb::HostReport> QueryNode(const std::string& node, pb::HostQuery query, Duration timeout);
@@ -103,12 +106,13 @@ class HostDirectory {
   // another node hosts the type.
   void SetCutOff(const std::set<std::string>& nodes);
 
+  // An owner has ended. Abandons its batches on this node, and has the built-in hosts drop its instances.
   void ReleaseLocally(const pb::ReleaseOwner& release);
-  // Also on the other nodes that this one has used.
+  // Does the same here and on the other nodes that this one has used.
   void Release(uint64_t owner);
   // Passivates the actor on all hosts of its type, unless a message is lost.
   void DropInstance(const std::string& actor);
-  // The same on the host that it has left; null for this process.
+  // Passivates the actor only on `host`, which it has left. Null stands for this process.
   void DropInstance(const std::string& actor, const pb::HostId* host);
   void DropInstanceHere(const pb::DropInstance& drop);
 
@@ -118,25 +122,31 @@ class HostDirectory {
     std::shared_ptr<const TurnRules> rules;
     std::vector<Address<TypeHost>> hosts;
   };
+  // What gossip and the catalog said about a type at one time.
   struct TypeHosts {
-    Instant expires;
+    Instant expires;                             // from then on, Find resolves the type again
     std::optional<bool> durable = std::nullopt;  // none for an unknown type
-    bool in_workers = false;
+    bool in_workers = false;                     // it is known as a workers' type, and no live node has it built in
     std::map<std::string, Address<VirtualEndpoint>> nodes = {};  // the live ones
-    HostsVersion version = kNoHosts;
+    HostsVersion version = kNoHosts;                             // set by Find, and kept while `nodes` stays the same
   };
+  // A request to another node that has not been answered.
   struct RemoteCall {
     std::string node;
     std::string type;
-    std::function<void()> fail;
+    std::function<void()> fail;  // answers it with an error; it takes the mutex
   };
 
+  // Looks up the type's names for each member of the cluster.
   TypeHosts Resolve(std::string_view type) const;
-  // The same from a cache, and with a version.
+  // Like Resolve, but from a cache, and with a version.
   const TypeHosts& Find(std::string_view type) const TROUPE_REQUIRES(mutex_);
-  // None if no other live node hosts the type.
+  // Chooses the node for an actor. None if no live node hosts the type, apart from those `excluded`.
   std::optional<Target> Select(const std::string& actor, const HostIds& excluded, const std::string& preferred = "");
-  // `explain` makes the error of a call from one that does not come from the host. SetCutOff may end the wait.
+  // Makes sure that Select considers a node that has just reserved a place for an actor of this type.
+  void OnPlaceReserved(std::string_view type, const std::string& node) TROUPE_EXCLUDES(mutex_);
+  pb::HostReport ReportProgress(const std::string& actor) const;
+  // `explain` turns an error of the transport into the error of a call. SetCutOff may end the wait.
   template <typename M, typename Explain>
   Future<ResultOf<M>> AskRemote(const Target& target, M message, Duration timeout, Explain explain);
 
@@ -144,19 +154,21 @@ class HostDirectory {
   Routes& routes_;
   Executor& executor_ = cluster_.system().executor();
   const std::string node_;
-  std::map<std::string, LocalType, std::less<>> local_;
+  std::map<std::string, LocalType, std::less<>> local_;  // the built-in types; only AddLocal changes them
 
   WorkerTable workers_{node_};
   TypeCatalog catalog_;
   BatchScheduler batches_{executor_, node_, *this};
 
   mutable Mutex mutex_;
+  // The cache of Find. Expired entries stay, for their versions and so that Release knows their nodes.
   mutable std::map<std::string, TypeHosts, std::less<>> types_ TROUPE_GUARDED_BY(mutex_);
   mutable HostsVersion last_version_ TROUPE_GUARDED_BY(mutex_) = kSomeHosts;
-  // Gossip takes seconds to report a dead node, so one that has failed is avoided until this time.
+  // Gossip takes seconds to report a dead node, so a node whose request has failed is avoided until this time, or until
+  // it answers or reserves a place.
   std::map<std::string, Instant> avoided_ TROUPE_GUARDED_BY(mutex_);
-  std::set<std::string> cut_off_ TROUPE_GUARDED_BY(mutex_);
-  // Whoever removes a call answers it.
+  std::set<std::string> cut_off_ TROUPE_GUARDED_BY(mutex_);  // as last given to SetCutOff
+  // A call's reply can race with SetCutOff. Whichever removes the call from here answers it.
   std::map<uint64_t, RemoteCall> remote_calls_ TROUPE_GUARDED_BY(mutex_);
   uint64_t last_call_ TROUPE_GUARDED_BY(mutex_) = 0;
 };

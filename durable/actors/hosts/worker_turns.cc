@@ -27,21 +27,29 @@ using WorkerMethod = actor::v1::HostRequest::Method;
 constexpr int kMaxTypesOfWorker = 64;
 constexpr int kMaxMethodsOfType = 256;
 constexpr size_t kMaxWorkerNameBytes = 128;
+// For a TurnContext that only checks and records effects, and so reads nothing from a turn of the batch.
+constexpr int kWithoutTurn = -1;
+
+bool HasValidMethods(const WorkerType& type) {
+  if (type.methods().empty() || type.methods_size() > kMaxMethodsOfType) return false;
+  std::set<std::string> names;
+  for (const WorkerMethod& method : type.methods()) {
+    if (method.name().empty() || method.name().size() > kMaxMethodNameBytes) return false;
+    const bool is_new = names.insert(method.name()).second;
+    if (!is_new) return false;
+  }
+  return true;
+}
 
 absl::Status CheckDeclaration(const WorkerType& type, TurnServices& services) {
   if (absl::Status valid = ActorRegistry::CheckName(type.name()); !valid.ok()) return valid;
   if (absl::Status valid = CheckVirtualOptions(type.name(), OptionsOf(type), type.durable()); !valid.ok()) return valid;
   if (type.inbox_capacity() != 0) {
     const absl::Status upgraded = services.CheckJobOptions("an inbox capacity");
+    // A declaration is not a call, so its error must say nothing about delivery.
     if (!upgraded.ok()) return {upgraded.code(), CauseOf(upgraded)};
   }
-  std::set<std::string> names;
-  for (const WorkerMethod& method : type.methods()) {
-    if (!method.name().empty() && method.name().size() <= kMaxMethodNameBytes) names.insert(method.name());
-  }
-  if (!names.empty() && std::cmp_equal(names.size(), type.methods_size()) && type.methods_size() <= kMaxMethodsOfType) {
-    return absl::OkStatus();
-  }
+  if (HasValidMethods(type)) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat("the actor type ", type.name(), " needs 1 to ", kMaxMethodsOfType,
                                                  " methods, with different names of 1 to ", kMaxMethodNameBytes,
                                                  " bytes"));
@@ -56,7 +64,8 @@ absl::Status UnknownMethodError(const WorkerType& type, const std::string& actor
 
 absl::Status HandlerError(const InvocationResult::Turn& turn) {
   const bool known = turn.code() > 0 && turn.code() <= static_cast<int>(absl::StatusCode::kUnauthenticated);
-  // What the error of the handler's own call says about delivery would contradict what is appended here.
+  // A handler may pass on the error of a call that it has made. What that error says about delivery would contradict
+  // the suffix that is appended for this call.
   absl::string_view text = turn.error();
   for (const CallError::Delivery delivery : {CallError::DELIVERED, CallError::NOT_DELIVERED}) {
     absl::ConsumeSuffix(&text, DeliverySuffix(delivery));
@@ -65,7 +74,8 @@ absl::Status HandlerError(const InvocationResult::Turn& turn) {
 }
 
 absl::Status SetWorkerCall(actor::v1::Call& call, InvocationResult::Send& send) {
-  // Their messages are internal, so they would accept one from an actor without their services' checks.
+  // The reserved types accept their internal messages from any actor, so a worker could bypass the checks of their
+  // services.
   if (IsReservedActorType(TypeOfActor(send.actor()))) {
     return ApplicationFailure(absl::PermissionDeniedError(QuotedExcerpt(send.actor()) + kReservedTypeRemedy));
   }
@@ -98,6 +108,7 @@ absl::Status AddWorkerSend(const WorkerType& type, InvocationResult::Send& send,
   if (absl::Status valid = SetWorkerCall(*message.mutable_call(), send); !valid.ok()) return valid;
   if (absl::Status valid = services.CheckSend(message.call()); !valid.ok()) return valid;
   if (!ExpectsOutcome(send)) return absl::OkStatus();
+  // Having a tag makes the message a request. A worker tells its requests apart by their reply method and context.
   message.set_tag(0);
   message.set_reply_method(send.reply_method());
   message.set_context_json(send.context_json());
@@ -121,7 +132,7 @@ absl::Status AddWorkerTells(InvocationResult::Turn& turn, pb::TurnResult& result
 // TurnContext checks the name and the schedule. It takes protobuf messages only, so the payload is set afterwards.
 absl::Status AddWorkerReminder(const InvocationResult::Reminder& reminder, const pb::TurnBatch& batch,
                                pb::TurnResult& result, TurnServices& services) {
-  TurnContext context(batch, /*turn=*/-1, result, services);
+  TurnContext context(batch, kWithoutTurn, result, services);
   const actor::v1::Accepted placeholder;
   if (reminder.method().empty()) {
     context.CancelReminder(reminder.name());
@@ -137,6 +148,7 @@ absl::Status AddWorkerReminder(const InvocationResult::Reminder& reminder, const
   }
   if (!context.error().ok()) return context.error();
   actor::v1::Call& call = *result.mutable_reminders()->rbegin()->mutable_call();
+  // The call names its target only while it is checked, since a reminder always goes to its own actor.
   call.set_actor(batch.actor());
   absl::Status valid = SetJsonPayload(call, reminder.method(), reminder.json());
   if (valid.ok()) valid = services.CheckSend(call);
@@ -147,9 +159,10 @@ absl::Status AddWorkerReminder(const InvocationResult::Reminder& reminder, const
 absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch, InvocationResult::Turn& turn,
                               pb::TurnResult& result, TurnServices& services) {
   if (turn.deletes_actor()) {
-    TurnContext context(batch, /*turn=*/-1, result, services);
+    TurnContext context(batch, kWithoutTurn, result, services);
     context.DeleteActor();
     if (!context.error().ok()) return context.error();
+    // A deletion removes the state and the reminders, whatever the turn says about them. Its sends are still delivered.
     turn.clear_state_json();
     turn.clear_reminders();
   }
@@ -174,17 +187,54 @@ absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch
   return absl::OkStatus();
 }
 
+// For a turn that may commit nothing. Ignoring its effects would let its handler believe that they were stored.
+absl::Status CheckNoDurableEffects(const InvocationResult::Turn& turn) {
+  if (turn.deletes_actor()) {
+    return ApplicationFailure(
+        absl::FailedPreconditionError("only a durable actor's method that is not read-only may delete the actor"));
+  }
+  if (!turn.state_json().empty() || turn.deletes_state() || !turn.sends().empty() || !turn.reminders().empty()) {
+    return ApplicationFailure(absl::FailedPreconditionError(
+        "only a durable actor's method that is not read-only may change state, send messages or set reminders"));
+  }
+  return absl::OkStatus();
+}
+
+void SetHandlerFailure(const InvocationResult::Turn& turn, pb::TurnResult& result) {
+  *result.mutable_outcome() = OutcomeOf(HandlerError(turn));
+  result.set_undecodable(turn.undecodable());
+  result.set_invalid_result(turn.invalid_result());
+  if (turn.no_retry()) {
+    // A result's own retry policy replaces that of the type.
+    result.mutable_retry()->set_max_attempts(1);
+  } else {
+    result.set_retry_after_ms(turn.retry_after_ms());
+  }
+  // A booking belongs to a message that pauses for a rate limit. It is stored with the inbox, so its size is limited.
+  if (result.retry_after_ms() != 0 && turn.booking().size() <= kMaxBookingBytes) result.set_booking(turn.booking());
+}
+
+void SetOversizeReplyFailure(size_t reply_bytes, pb::TurnResult& result) {
+  *result.mutable_outcome() = OutcomeOf(
+      CallFailure(CallError::TOO_LARGE, CallError::DELIVERED,
+                  absl::StrCat("the reply has ", reply_bytes, " bytes, and the limit is ", kMaxCallPayloadBytes)));
+  // This limits the attempts. Otherwise the handler would repeat its side effects for as long as its policy allows.
+  result.set_invalid_result(true);
+}
+
 }  // namespace
 
 std::string AnnouncedFeatures::Update(TurnServices& services) {
   if (requests_ && job_options_) return "";
   actor::v1::HostResponse news;
-  news.set_opened(!std::exchange(opened_, true));
-  news.set_accepts_partial_results(news.opened());
+  news.set_opened(!opened_);
+  news.set_accepts_partial_results(!opened_);
+  opened_ = true;
   news.set_accepts_requests(!requests_ && services.CheckUpgraded("a request").ok());
   news.set_accepts_job_options(!job_options_ && services.CheckJobOptions("a timeout").ok());
-  requests_ |= news.accepts_requests();
-  job_options_ |= news.accepts_job_options();
+  if (news.accepts_requests()) requests_ = true;
+  if (news.accepts_job_options()) job_options_ = true;
+  // If no field is true, this is the empty string.
   return news.SerializeAsString();
 }
 
@@ -237,8 +287,9 @@ absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch) {
     return Undelivered(CallError::SUSPENDED, "the workers disagree on whether " + actor + " is durable");
   }
   const actor::v1::StoredState& state = batch.load().state();
-  if (!batch.load().events().empty() ||
-      (batch.load().has_state() && (state.type() != kJsonStateType || !IsUtf8(state.protobuf())))) {
+  // A C++ actor of the same type name may have stored events or a protobuf state, which no worker can read.
+  const bool has_events = !batch.load().events().empty();
+  if (has_events || (batch.load().has_state() && (state.type() != kJsonStateType || !IsUtf8(state.protobuf())))) {
     return SuspendedError(actor, "its state is not JSON");
   }
   if (const uint32_t version = std::max(batch.schema_version(), state.version()); version > SchemaVersionOf(type)) {
@@ -254,6 +305,7 @@ absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch) {
 absl::StatusOr<const WorkerMethod*> SelectMethod(const WorkerType& type, const std::string& actor,
                                                  const pb::TurnBatch::Turn& turn) {
   const WorkerMethod* const method = FindMethod(type, turn.call().message());
+  // Only actors and reminders may use an internal method. To a client it looks like one that does not exist.
   const bool trusted = !turn.sender().empty() || !turn.reminder().empty();
   if (method == nullptr || (method->internal() && !trusted)) {
     return UnknownMethodError(type, actor, turn.call().message());
@@ -261,6 +313,7 @@ absl::StatusOr<const WorkerMethod*> SelectMethod(const WorkerType& type, const s
   if (turn.call().has_protobuf()) {
     return Undelivered(CallError::MALFORMED, actor + " runs in a worker, so it accepts JSON and not protobuf");
   }
+  // The ask comes from a turn that may run again, and would then repeat the change.
   if (turn.read_only() && type.durable() && !method->read_only()) return NestedChangeError(turn, actor);
   return method;
 }
@@ -274,6 +327,7 @@ actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnB
   *sent.mutable_callers() = turn.callers();
   sent.set_read_only(turn.read_only());
   sent.set_attempt(AttemptOf(turn));
+  // The presence of this field, even if it is empty, tells the worker that the message can wait for a rate limit.
   if (turn.sequence() != 0) sent.set_booking(turn.booking());
   sent.set_reminder(turn.reminder());
   sent.set_missed_ticks(turn.missed_ticks());
@@ -285,43 +339,37 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
                                             InvocationResult::Turn turn, TurnServices& services) {
   const bool read_only = SelectMethod(type, batch.actor(), batch.turns(index)).value()->read_only();
   pb::TurnResult result;
-  // Only the reply of a read-only ask is never stored.
+  // A queued message needs a commit even if its method is read-only, because it must leave the inbox.
   result.set_read_only(read_only && batch.turns(index).sequence() == 0);
   if (turn.code() != 0) {
-    *result.mutable_outcome() = OutcomeOf(HandlerError(turn));
-    result.set_undecodable(turn.undecodable());
-    result.set_invalid_result(turn.invalid_result());
-    turn.no_retry() ? result.mutable_retry()->set_max_attempts(1) : result.set_retry_after_ms(turn.retry_after_ms());
-    if (result.retry_after_ms() != 0 && turn.booking().size() <= kMaxBookingBytes) result.set_booking(turn.booking());
+    SetHandlerFailure(turn, result);
     return result;
   }
+
   if (turn.reply_json().size() > kMaxCallPayloadBytes) {
-    *result.mutable_outcome() = OutcomeOf(CallFailure(
-        CallError::TOO_LARGE, CallError::DELIVERED,
-        absl::StrCat("the reply has ", turn.reply_json().size(), " bytes, and the limit is ", kMaxCallPayloadBytes)));
-    result.set_invalid_result(true);
+    SetOversizeReplyFailure(turn.reply_json().size(), result);
     return result;
   }
+  // The reply to a request is embedded in the JSON of its outcome, which an invalid reply would corrupt.
   if (batch.turns(index).request()) {
     if (absl::Status valid = CheckJson("the reply", turn.reply_json()); !valid.ok()) return valid;
   }
   result.mutable_outcome()->mutable_reply()->set_json(turn.reply_json().empty() ? "null" : turn.reply_json());
+
   if (type.durable() && !read_only) {
     if (absl::Status valid = AddWorkerEffects(type, batch, turn, result, services); !valid.ok()) return valid;
-  } else if (turn.deletes_actor()) {
-    return ApplicationFailure(
-        absl::FailedPreconditionError("only a durable actor's method that is not read-only may delete the actor"));
-  } else if (!turn.state_json().empty() || turn.deletes_state() || turn.sends_size() + turn.reminders_size() > 0) {
-    return ApplicationFailure(absl::FailedPreconditionError(
-        "only a durable actor's method that is not read-only may change state, send messages or set reminders"));
+  } else {
+    if (absl::Status valid = CheckNoDurableEffects(turn); !valid.ok()) return valid;
   }
   if (read_only && !turn.tells().empty()) {
     return ApplicationFailure(absl::FailedPreconditionError("a read-only method may not send tells"));
   }
   if (absl::Status valid = AddWorkerTells(turn, result, services); !valid.ok()) {
-    // Only a durable turn can be undone.
+    // Only a durable turn can be undone. Any other has changed its instance, so its caller must learn that it has run.
     return type.durable() ? valid : WithDelivery(valid, CallError::DELIVERED);
   }
+
+  // The limits of a turn do not apply to a read-only ask, of which nothing is stored.
   if (result.read_only()) return result;
   const auto check_limits = type.durable() ? CheckTurnLimits : CheckVolatileTurnLimits;
   if (absl::Status within = check_limits(batch.actor(), result); !within.ok()) return within;

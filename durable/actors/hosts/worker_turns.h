@@ -17,10 +17,10 @@
 
 namespace troupe::durable {
 
-// In place of a protobuf name, for the stored state of a worker's actor.
+// The stored state of a worker's actor has this type, in place of a protobuf name.
 inline constexpr char kJsonStateType[] = "json";
 
-// That one worker runs at once.
+// The most invocations that one worker runs at once.
 inline constexpr size_t kMaxInvocations = 16384;
 
 // What a worker has been told that it may use. That grows with the cluster's version.
@@ -30,9 +30,10 @@ class AnnouncedFeatures {
   std::string Update(TurnServices& services);
 
  private:
+  // Each is set when Update announces that field of HostResponse, and is never cleared.
   bool opened_ = false;
-  bool requests_ = false;
-  bool job_options_ = false;
+  bool requests_ = false;     // accepts_requests
+  bool job_options_ = false;  // accepts_job_options
 };
 
 // INVALID_ARGUMENT says what is wrong, and FAILED_PRECONDITION what needs an upgrade.
@@ -42,13 +43,17 @@ std::shared_ptr<const TurnRules> TurnRulesOf(const WorkerType& type);
 google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type);
 
 // The errors of the remaining functions are those of a call.
+
 // Whether a worker can read the state, and has the methods that the batch needs to begin.
 absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch);
+// The method that handles the turn, or why the turn may not run.
 absl::StatusOr<const actor::v1::HostRequest::Method*> SelectMethod(const WorkerType& type, const std::string& actor,
                                                                    const pb::TurnBatch::Turn& turn);
-// Takes the turn's payload.
+// Moves the payload out of `turn`.
 actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnBatch::Turn& turn);
-// The turn at `index` must have a method. After an error, the worker's later turns have seen a state that is not kept.
+// Checks and translates what a worker reports for the turn at `index`, which SelectMethod must have accepted. A
+// handler's failure is a result. An error means that the node rejects the turn's reply or effects, so the worker's
+// later turns have seen a state that is not kept.
 absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::TurnBatch& batch, int index,
                                             actor::v1::InvocationResult::Turn turn, TurnServices& services);
 

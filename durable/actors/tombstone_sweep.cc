@@ -108,7 +108,7 @@ Task<absl::Status> SweepTombstonesOf(Router& router, ShardId shard, const char* 
 }  // namespace
 
 Task<absl::Status> SweepTombstones(Router& router, ShardId shard) {
-  if (router.routes().shared_map()->version < kProgressVersion) co_return absl::OkStatus();
+  if (router.routes().shared_map()->version < kTombstonesVersion) co_return absl::OkStatus();
   const absl::Status topics = co_await SweepTombstonesOf(router, shard, kTopicActorType);
   if (!topics.ok()) co_return topics;
   co_return co_await SweepTombstonesOf(router, shard, kStatePoolActorType);

@@ -124,7 +124,7 @@ class NodeTurnServices final : public TurnServices {
   }
 
   absl::Status CheckJobOptions(const char* what) override {
-    return durable::CheckVersionForCall(router_, kProgressVersion, what);
+    return durable::CheckVersionForCall(router_, kJobOptionsVersion, what);
   }
 
   Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) override {

@@ -279,7 +279,7 @@ void DurableTopics::AppendOnce(const api::AppendRequest& request, Duration timeo
   if (request.idempotency_key().empty() || request.idempotency_key().size() > kMaxIdempotencyKeyBytes) {
     return done(MalformedRequest(absl::StrCat("an idempotency key has 1 to ", kMaxIdempotencyKeyBytes, " bytes")));
   }
-  const absl::Status version = topics_.CheckVersion(kProgressVersion, "an append with an idempotency key");
+  const absl::Status version = topics_.CheckVersion(kIdempotentAppendVersion, "an append with an idempotency key");
   if (!version.ok()) return done(version);
   const Instant deadline = topics_.executor().Now() + timeout;
   topics_.Ask(request.topic(), pb::LocateFetch(), timeout)

@@ -33,7 +33,8 @@ uint32_t VersionNeededByHead(const std::string& value) {
   if (!head.ParseFromString(value)) return kActorsVersion;
   if (HasFeed(head.state())) return kFeedsVersion;
   if (head.state().type() == internal::v1::StoredLimiter::descriptor()->full_name()) return kThrottleVersion;
-  if (head.has_overflow() || head.has_requests() || head.keeps_messages()) return kProgressVersion;
+  if (head.has_overflow()) return kInboxOverflowVersion;
+  if (head.has_requests() || head.keeps_messages()) return kJobOptionsVersion;
   if (head.deleting() || head.journal().purged() < head.journal().deleted() ||
       std::ranges::any_of(head.reminders(), IsNewScheduleForm, &internal::v1::ActorReminder::cron)) {
     return kActorOperationsVersion;
@@ -45,7 +46,8 @@ uint32_t VersionNeededByMessage(const std::string& value, bool queued) {
   internal::v1::QueuedMessage message;
   if (!message.ParseFromString(value)) return kActorsVersion;
   if (queued && !message.error().empty()) return kFeedsVersion;
-  if (!message.id().empty() || message.has_deadline()) return kProgressVersion;
+  if (!message.id().empty()) return kMessageIdsVersion;
+  if (message.has_deadline()) return kJobOptionsVersion;
   return queued && message.has_tag() && !message.call().has_protobuf() ? kActorOperationsVersion : kActorsVersion;
 }
 
@@ -59,9 +61,11 @@ uint32_t VersionNeededByRow(uint32_t kind, std::string_view key, const std::stri
     case 'e':  // durable/actors/journal_rows.h has the value
       return value.starts_with('\0') ? kSharedEventRowsVersion : kActorsVersion;
     case 'g':
+      return kTombstonesVersion;
     case 'r':
+      return kInboxOverflowVersion;
     case 'w':
-      return kProgressVersion;
+      return kJobOptionsVersion;
     case 'h':
       return VersionNeededByHead(value);
     case 'q':

@@ -42,7 +42,7 @@ Task<pb::PoolReading> ReadPoolWithinBudget(const BackingActors& pools, const api
     const TraceScope scope(traceparent);
     const Duration left = deadline - pools.executor().Now();
     if (bytes >= kMaxPoolReadBytes) return pools.Ask(request.pool(), request, left);
-    if (pools.router().routes().shared_map()->version < kProgressVersion) {
+    if (pools.router().routes().shared_map()->version < kPoolReadLimitVersion) {
       // An older owner cannot limit its reply, so the read has to reserve the largest.
       pb::PoolReading largest;
       largest.set_left_out_bytes(kMaxPoolReadBytes);
@@ -166,7 +166,7 @@ void StatePools::GetState(const api::GetStateRequest& request, Duration timeout,
 
 void StatePools::ListStateKeys(const api::ListStateKeysRequest& request, Duration timeout,
                                Done<api::ListStateKeysResponse> done) const {
-  const absl::Status version = pools_.CheckVersion(kProgressVersion, "listing the keys of a state pool");
+  const absl::Status version = pools_.CheckVersion(kPoolKeyListingVersion, "listing the keys of a state pool");
   if (!version.ok()) return done(version);
   pools_.Ask(request.pool(), request, timeout).Then(std::move(done));
 }

@@ -20,7 +20,7 @@ absl::Status CheckMarkRequest(Router& router, const kv::v1::TrackActorRestoreReq
     return absl::InvalidArgumentError(absl::StrCat("a restore needs an ID other than 0, and a description of at most ",
                                                    kMaxRestoreDescriptionBytes, " bytes"));
   }
-  return router.CheckClusterVersion(kProgressVersion, "recording a restore");
+  return router.CheckClusterVersion(kRestoreRecordVersion, "recording a restore");
 }
 
 // Returns whether the mark must be written.

@@ -228,7 +228,7 @@ void AuthService::UpdateRole(const auth::v1::UpdateRoleRequest& request, Duratio
     if (!supported.ok()) return done(supported);
   }
   if (!request.grant().manage().empty()) {
-    const absl::Status supported = router_.CheckClusterVersion(kProgressVersion, "granting manage");
+    const absl::Status supported = router_.CheckClusterVersion(kManageAndKeyspaceGrantsVersion, "granting manage");
     if (!supported.ok()) return done(supported);
   }
   // No user has a new role yet.
@@ -256,11 +256,12 @@ void AuthService::ListUsers(const auth::v1::ListUsersRequest&, Duration timeout,
 void AuthService::UpdateUser(const auth::v1::UpdateUserRequest& request, Duration timeout, Done<auth::v1::User> done) {
   if (request.create() && IsUserName(request.name()) && !IsAuthName(request.name())) {
     // Nodes of earlier releases would take the row for unreadable.
-    const absl::Status supported = router_.CheckClusterVersion(kMigrationVersion, "a user name with these characters");
+    const absl::Status supported =
+        router_.CheckClusterVersion(kPrintableUserNamesVersion, "a user name with these characters");
     if (!supported.ok()) return done(supported);
   }
   if (request.has_grant_keyspace()) {
-    const absl::Status supported = router_.CheckClusterVersion(kProgressVersion, "granting a keyspace");
+    const absl::Status supported = router_.CheckClusterVersion(kManageAndKeyspaceGrantsVersion, "granting a keyspace");
     if (!supported.ok()) return done(supported);
   }
   const bool grants = request.create() || !request.grant_roles().empty() || request.has_grant_keyspace();

@@ -30,12 +30,52 @@ inline constexpr uint32_t kSharedEventRowsVersion = 11;
 inline constexpr uint32_t kDataRowsVersion = 11;
 // Deleting durable actors, and the rows of their types and suspensions.
 inline constexpr uint32_t kActorOperationsVersion = 11;
-// Release 0.5. Transactions wait by age and share locks, and a batch read is one message for each shard.
-inline constexpr uint32_t kProgressVersion = 12;
+// The newest version of release 0.5, for code that means that release and none of its features in particular.
+inline constexpr uint32_t kRelease05Version = 12;
+// Transactions wait by age and share locks.
+inline constexpr uint32_t kLockByAgeVersion = 12;
+// A batch read is one message for each shard.
+inline constexpr uint32_t kBatchReadVersion = 12;
+// A listing that holds views reads nothing outside them, not even large values.
+inline constexpr uint32_t kListingViewsVersion = 12;
+// The cluster records which backup is being restored, and whether that restore has finished.
+inline constexpr uint32_t kRestoreRecordVersion = 12;
+// A restore never replaces a key that exists, even if the backup has a higher version of that key.
+inline constexpr uint32_t kRestoreKeepsKeysVersion = 12;
+// A role can have `manage` grants, and a user can be granted a keyspace.
+inline constexpr uint32_t kManageAndKeyspaceGrantsVersion = 12;
+// The messages of durable actors have IDs.
+inline constexpr uint32_t kMessageIdsVersion = 12;
+// An inbox that is full in memory takes further messages and ticks into overflow rows.
+inline constexpr uint32_t kInboxOverflowVersion = 12;
+// Replies to an actor's requests are marked as outcomes, and the actor counts the outcomes that it awaits.
+inline constexpr uint32_t kRequestOutcomesVersion = 12;
+// Requests with a timeout, inbox capacities, and actors that delete themselves.
+inline constexpr uint32_t kJobOptionsVersion = 12;
+// Nodes take over and withdraw batches of turns that wait for a worker, and a handler that waits lends its slot.
+inline constexpr uint32_t kBatchSchedulingVersion = 12;
+// The call that returns a durable actor's status.
+inline constexpr uint32_t kActorStatusVersion = 12;
+// Deleted topics and state pools are recorded in tombstone tables.
+inline constexpr uint32_t kTombstonesVersion = 12;
+// An append to a durable topic can have an idempotency key.
+inline constexpr uint32_t kIdempotentAppendVersion = 12;
+// A state pool's owner can limit the size of its reply to a read.
+inline constexpr uint32_t kPoolReadLimitVersion = 12;
+// The keys of a state pool can be listed.
+inline constexpr uint32_t kPoolKeyListingVersion = 12;
 // The keyspaces of etcd's API.
 inline constexpr uint32_t kKeyspacesVersion = 12;
-// Release 0.6. A deleted keyspace leaves its revision, a restore can replace one, and an import keeps leases.
-inline constexpr uint32_t kMigrationVersion = 13;
+// Release 0.6. A deleted keyspace leaves its head, which has its revision.
+inline constexpr uint32_t kDeletedKeyspaceHeadVersion = 13;
+// A restore can replace a keyspace.
+inline constexpr uint32_t kKeyspaceReplacementVersion = 13;
+// An import into a keyspace keeps leases.
+inline constexpr uint32_t kLeaseImportVersion = 13;
+// The Snapshot call of etcd's API.
+inline constexpr uint32_t kEtcdSnapshotVersion = 13;
+// A user's name may be any printable common name of a certificate.
+inline constexpr uint32_t kPrintableUserNamesVersion = 13;
 // Shards split, and their limits follow their share of the slots.
 inline constexpr uint32_t kSplitVersion = 14;
 // Release 0.7. A split is ordered only when it fits the disks, and can be withdrawn.

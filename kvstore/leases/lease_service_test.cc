@@ -211,7 +211,7 @@ TEST_F(LeaseServiceTest, OtherOwnersLeasesDoNotExist) {
 }
 
 TEST_F(LeaseServiceTest, RepeatingAGrantDoesNotMakeAnOwner) {
-  for (const uint32_t version : {kCoordinationVersion, kProgressVersion}) {
+  for (const uint32_t version : {kCoordinationVersion, kRelease05Version}) {
     SetClusterVersion(version);
     kv::v1::GrantLeaseRequest grant;
     grant.set_ttl_ms(60'000);

@@ -52,7 +52,7 @@ KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void
       request_(std::move(request)),
       place_(std::move(place)),
       only_views_(!request_.pinned_views.empty() ||
-                  (request_.holds_views && router.routes().shared_map()->version >= kProgressVersion)),
+                  (request_.holds_views && router.routes().shared_map()->version >= kListingViewsVersion)),
       own_node_(router.routes().OwnNumber()) {}
 
 void KeyListing::Next(Instant deadline, Reply<Page> reply) {

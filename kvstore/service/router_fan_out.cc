@@ -109,7 +109,7 @@ Future<KeyReadings> Router::ReadEach(std::vector<ReadKey> reads, Duration timeou
 Future<KeyReadings> Router::ReadEachOnce(const std::vector<ReadKey>& reads, const ShardMap& shards, Duration timeout) {
   using Answer = absl::StatusOr<KeyReadings>;
   // Older nodes take one key in each message.
-  const bool batches = routes_.shared_map()->version >= kProgressVersion;
+  const bool batches = routes_.shared_map()->version >= kBatchReadVersion;
   std::map<size_t, std::vector<size_t>> groups;
   for (size_t i = 0; i < reads.size(); ++i) groups[batches ? shards.ShardOf(reads[i].key) : i].push_back(i);
   // Each message has its own deadline, so the whole needs none.

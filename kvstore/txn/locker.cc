@@ -41,7 +41,7 @@ Task<LockRound> Locker::Lock(LockRequest& request) {
     if (!back.ok()) co_return AsDefinite(*silent, back);
   }
   if (executor.Now() >= request.call.deadline) co_return absl::DeadlineExceededError("the time was up");
-  if (router_.routes().shared_map()->version >= kProgressVersion) co_return co_await LockByAge(request);
+  if (router_.routes().shared_map()->version >= kLockByAgeVersion) co_return co_await LockByAge(request);
   co_return co_await LockWithoutAge(router_, request, NewAttempt(request));
 }
 

@@ -119,7 +119,7 @@ TEST(TombstoneTableTest, TheStoredFormat) {
   for (const char* actor : {"troupe.topic:t", "troupe.state:{p}%"}) {
     const std::string key = TombstoneTable::KeyFor(actor);
     EXPECT_EQ(finest.ShardOf(key), finest.ShardOf(durable::ActorKeys(actor).Head()));
-    EXPECT_EQ(VersionNeededByRow(static_cast<uint32_t>(SystemKind::kActor), key, stored), kProgressVersion);
+    EXPECT_EQ(VersionNeededByRow(static_cast<uint32_t>(SystemKind::kActor), key, stored), kTombstonesVersion);
   }
 }
 

@@ -153,7 +153,7 @@ TEST_F(JobTurnsTest, ATimeoutIsTheOnlyOutcomeThroughARestart) {
   Block("probe:b");
   Act("probe:a", Request("probe:b", 1, 20'000) + Request("probe:b", 2, kHourMs) + Request("probe:b", 3, 2000));
   const auto kind = static_cast<uint32_t>(SystemKind::kActor);
-  EXPECT_EQ(VersionNeededByRow(kind, "h{probe:a}", Head("probe:a").SerializeAsString()), kProgressVersion);
+  EXPECT_EQ(VersionNeededByRow(kind, "h{probe:a}", Head("probe:a").SerializeAsString()), kJobOptionsVersion);
   cluster_.RunFor(absl::Milliseconds(1800));
   EXPECT_EQ(Stored("probe:a"), "");
   cluster_.RunFor(absl::Milliseconds(400));
@@ -364,7 +364,7 @@ TEST(QueuedRowVersionTest, OnlyARequestOrAStoredIdRaisesTheVersion) {
   message.set_tag(1);
   EXPECT_EQ(needed(), kActorOperationsVersion);
   message.set_id("an ID");
-  EXPECT_EQ(needed(), kProgressVersion);
+  EXPECT_EQ(needed(), kMessageIdsVersion);
 }
 
 using Version11JobTurnsTest = WithoutOverflow<JobTurnsTest>;

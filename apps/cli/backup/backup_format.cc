@@ -113,7 +113,7 @@ bool IsRowOfEtcdUsers(const std::string& key, const std::string& value) {
 
 uint32_t BackupFormatForRows(uint32_t needed_version) {
   if (needed_version >= kEtcdAuthVersion) return kFormatWithVersion15Rows;
-  if (needed_version >= kProgressVersion) return kFormatWithVersion12Rows;
+  if (needed_version >= kRelease05Version) return kFormatWithVersion12Rows;
   return needed_version > kActorsVersion ? kFormatWithVersion11Rows : kFormatWithActors;
 }
 

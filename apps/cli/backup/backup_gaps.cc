@@ -25,7 +25,7 @@ ExitCode BackupGaps::Check(const std::vector<std::string>& skipped_keyspaces) {
 }
 
 absl::Status BackupGaps::CheckRestore() {
-  if (cluster_version_ < kProgressVersion) return absl::OkStatus();
+  if (cluster_version_ < kRestoreRecordVersion) return absl::OkStatus();
   ProgressLine progress(call_.print.console(), "backed up");
   const auto restore = Patience(call_, progress).Repeat([this](absl::Duration timeout) {
     return call_.api.backup().RecordRestore({}, 0, timeout);

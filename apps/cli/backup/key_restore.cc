@@ -13,7 +13,7 @@
 namespace troupe {
 
 absl::Status KeyRestore::Write(const BackupReader& backup) {
-  const bool may_overwrite = cluster_had_keys_ && cluster_version_ < kProgressVersion;
+  const bool may_overwrite = cluster_had_keys_ && cluster_version_ < kRestoreKeepsKeysVersion;
   const auto add = [&](BackupReader::Keys keys) {
     return may_overwrite ? AddMissing(std::move(keys)) : Add(std::move(keys));
   };

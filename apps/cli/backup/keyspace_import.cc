@@ -13,7 +13,7 @@ absl::Status KeyspaceImport::WriteLeases(const etcd::LeaseTtls& leases) {
   // A node of release 0.5 would ignore them, and keep their keys forever.
   const auto cluster = patience_.Repeat([&](absl::Duration left) { return call_.api.GetStatus(left); });
   if (!cluster.ok()) return cluster.status();
-  absl::Status status = RequireVersion(cluster->cluster_version, kMigrationVersion, "importing leases");
+  absl::Status status = RequireVersion(cluster->cluster_version, kLeaseImportVersion, "importing leases");
   for (auto next = leases.begin(); status.ok() && next != leases.end();) {
     keyspace::v1::LoadKeyspaceRequest request;
     for (; next != leases.end() && std::cmp_less(request.leases_size(), kMaxBatchKeys); ++next) {

@@ -78,7 +78,9 @@ absl::Status KeyspaceRestore::CheckCluster(uint32_t cluster_version, bool again)
   }
   if (call_.invocation.NumberOf("--above-revision", 0) > uint64_t{etcd::kMaxLoadedRevision})
     return absl::AlreadyExistsError("--above-revision is at most 2^62 for keyspaces; nothing was restored");
-  if (call_.invocation.Has("--replace")) return RequireVersion(cluster_version, kMigrationVersion, "--replace");
+  if (call_.invocation.Has("--replace")) {
+    return RequireVersion(cluster_version, kKeyspaceReplacementVersion, "--replace");
+  }
   const auto existing = patience_.Repeat([&](absl::Duration timeout) { return call_.keyspaces->List("", timeout); });
   if (!existing.ok()) return existing.status();
   for (const keyspace::v1::Keyspace& info : *existing) {
@@ -88,7 +90,8 @@ absl::Status KeyspaceRestore::CheckCluster(uint32_t cluster_version, bool again)
       return absl::AlreadyExistsError(absl::StrCat(
           "the cluster has its own keyspace ", info.name(), "; nothing was restored; restore into a new cluster, ",
           "or discard its keys with ",
-          cluster_version < kMigrationVersion ? "`troupe keyspace delete " + info.name() + "`" : "--replace", or_skip));
+          cluster_version < kKeyspaceReplacementVersion ? "`troupe keyspace delete " + info.name() + "`" : "--replace",
+          or_skip));
     }
     if (!again) {
       return absl::AlreadyExistsError(absl::StrCat(

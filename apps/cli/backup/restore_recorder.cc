@@ -25,7 +25,7 @@ std::string DescribeBackup(const BackupManifest& manifest) {
 
 absl::Status RestoreRecorder::CheckCluster(const KvApi::ClusterStatus& cluster, bool has_keys) {
   BackupApi::RestoreRecord last;
-  if (cluster.cluster_version >= kProgressVersion) {
+  if (cluster.cluster_version >= kRestoreRecordVersion) {
     const absl::StatusOr<BackupApi::RestoreRecord> read = Exchange({});
     if (!read.ok() && !absl::IsUnimplemented(read.status())) return read.status();
     last = read.value_or(last);

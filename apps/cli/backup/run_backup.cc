@@ -362,10 +362,13 @@ absl::Status CheckRolesFit(const BackupReader::SystemRows& rows, uint32_t cluste
     internal::v1::RoleRow role;
     return row.key.starts_with("{auth}role/") && role.ParseFromString(row.value) && !role.manage().empty();
   };
-  if (cluster_version >= kProgressVersion || std::ranges::none_of(rows, is_too_new)) return absl::OkStatus();
-  return absl::AlreadyExistsError(absl::StrCat(
-      "the backup has a role with --manage or a user with --keyspace, which needs cluster version ", kProgressVersion,
-      "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or use --skip-users"));
+  if (cluster_version >= kManageAndKeyspaceGrantsVersion || std::ranges::none_of(rows, is_too_new)) {
+    return absl::OkStatus();
+  }
+  return absl::AlreadyExistsError(
+      absl::StrCat("the backup has a role with --manage or a user with --keyspace, which needs cluster version ",
+                   kManageAndKeyspaceGrantsVersion,
+                   "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or use --skip-users"));
 }
 
 absl::Status CheckEtcdUsersFit(const BackupReader::SystemRows& rows, uint32_t cluster_version) {

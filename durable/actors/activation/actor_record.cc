@@ -16,7 +16,7 @@ void ActorRecord::Load(pb::ActorHead head, uint64_t version) {
 
 // No stored counter would do, because a restore or a recovery sets it back.
 void ActorRecord::AssignId(pb::QueuedMessage& message, const std::string& target) {
-  if (!message.id().empty() || settings().cluster_version < kProgressVersion) return;
+  if (!message.id().empty() || settings().cluster_version < kMessageIdsVersion) return;
   message.set_id(FormatMessageId(ShortNameOf(target).value_or(target), owner_.token, ++owner_.last_number));
 }
 

@@ -73,7 +73,7 @@ void Inbox::Load(std::vector<pb::QueuedMessage> messages, bool in_process) {
   committed_ = committing_ = Current();
 }
 
-bool Inbox::upgraded() const { return record_.settings().cluster_version >= kProgressVersion; }
+bool Inbox::can_overflow() const { return record_.settings().cluster_version >= kInboxOverflowVersion; }
 
 bool Inbox::full() const {
   return queue_.status().size() >= record_.settings().queue_limit ||
@@ -83,7 +83,7 @@ bool Inbox::full() const {
 void Inbox::Push(pb::QueuedMessage message) {
   record_.AssignId(message, record_.name());
   // While the overflow has messages, a new one must follow them even if memory has space, or it would run before them.
-  if (!overflow_.empty() || (queue_.full() && upgraded())) {
+  if (!overflow_.empty() || (queue_.full() && can_overflow())) {
     overflow_.Push(std::move(message));
   } else {
     queue_.Push(std::move(message));
@@ -128,7 +128,7 @@ absl::Status Inbox::AdmitMessages(uint32_t capacity) {
 // Actors that send in a cycle would deadlock if a full inbox refused them. So where an inbox can overflow, it refuses
 // deliveries only once it is flooded.
 absl::Status Inbox::AdmitDelivery(const pb::OwnerCall& delivery) {
-  if (!upgraded()) return AdmitMessages();
+  if (!can_overflow()) return AdmitMessages();
   const bool has_response = std::ranges::any_of(delivery.messages(), &pb::QueuedMessage::response);
   if (!IsFlooded(record_.head(), record_.settings().queue_limit, has_response)) {
     return record_.AdmitChange(/*adds_data=*/true);
@@ -241,7 +241,9 @@ absl::Status Inbox::Replay(const std::string& dead_letter, const ActorTime& now)
   message.clear_failed_ms();
   message.set_sent_ms(now.wall_ms);
   // The message must keep its ID. If it has none stored, the ID follows from the sequence number, which Push replaces.
-  if (upgraded() && message.id().empty()) message.set_id(absl::StrCat(record_.name(), "#", message.sequence()));
+  if (record_.settings().cluster_version >= kMessageIdsVersion && message.id().empty()) {
+    message.set_id(absl::StrCat(record_.name(), "#", message.sequence()));
+  }
   Push(std::move(message));
   return absl::OkStatus();
 }
@@ -280,7 +282,7 @@ absl::Status Inbox::AdmitTicks(bool for_client) const {
   // A message that is accepted already may set reminders however many ticks wait, unless the program is a runaway or
   // the inbox cannot overflow yet.
   const bool runaway = IsFlooded(record_.head(), record_.settings().queue_limit, /*for_response=*/true);
-  if (!crowded || (!for_client && upgraded() && !runaway)) return absl::OkStatus();
+  if (!crowded || (!for_client && can_overflow() && !runaway)) return absl::OkStatus();
   return Undelivered(CallError::MAILBOX_FULL,
                      absl::StrCat("the inbox of ", record_.name(), " is full of reminders: retry later"));
 }

@@ -58,7 +58,7 @@ void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result,
   pb::QueuedMessage message;
   *message.mutable_call() = ResponseTo(request, result);
   message.mutable_call()->set_actor(request.sender());
-  message.set_response(record_.settings().cluster_version >= kProgressVersion);
+  message.set_response(record_.settings().cluster_version >= kRequestOutcomesVersion);
   message.set_request(request.request());
   if (request.has_deadline()) *message.mutable_deadline() = request.deadline();
   SetTraceContext(*message.mutable_call(), TraceContextOf(request.call()));

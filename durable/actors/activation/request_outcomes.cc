@@ -6,7 +6,7 @@ namespace troupe::durable {
 
 void ExpectOutcome(ActorRecord& record, const pb::QueuedMessage& request) {
   // Release 0.4 does not mark its replies as outcomes.
-  if (record.settings().cluster_version < kProgressVersion || request.call().actor() == record.name()) return;
+  if (record.settings().cluster_version < kRequestOutcomesVersion || request.call().actor() == record.name()) return;
   pb::PendingOutcomes& pending = *record.mutable_head().mutable_outcomes();
   if (pending.count() == 0) pending.set_first(record.head().outbox().last() + 1);
   pending.set_count(pending.count() + 1);

@@ -69,7 +69,7 @@ void AddAskTurn(pb::TurnBatch& batch, WaitingCall& waiting, OwnerIdentity& owner
   if (!ask.sender().empty()) turn.set_sender(ask.sender());
   if (!ask.callers().empty()) *turn.mutable_callers() = ask.callers();
   if (const auto name = ShortNameOf(ask.call().actor());
-      name.has_value() && owner.settings.cluster_version >= kProgressVersion) {
+      name.has_value() && owner.settings.cluster_version >= kMessageIdsVersion) {
     turn.set_id(MessageIdOf(*name, turn));
   }
 }

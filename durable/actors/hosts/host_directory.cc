@@ -219,7 +219,7 @@ void HostDirectory::OnWorkerAttached(const std::string& type) {
   types_.erase(type);
 }
 
-bool HostDirectory::upgraded() const { return routes_.shared_map()->version >= kProgressVersion; }
+bool HostDirectory::upgraded() const { return routes_.shared_map()->version >= kBatchSchedulingVersion; }
 
 bool HostDirectory::HasLaterOwner(const pb::TurnBatch& batch) const {
   // Only a durable actor depends on its owner's commits. An owner of release 0.4 or earlier sends no term.

@@ -183,7 +183,7 @@ Task<> AddJsonToStatus(Inspection inspection, api::ActorStatus& status) {
 Task<api::ActorStatus> Inspect(Inspection inspection, api::GetActorStatusRequest request) {
   const std::string& name = request.actor();
   absl::Status valid = inspection.CheckActor(name);
-  valid.Update(inspection.router.CheckClusterVersion(kProgressVersion, "an actor's status"));
+  valid.Update(inspection.router.CheckClusterVersion(kActorStatusVersion, "an actor's status"));
   if (!valid.ok()) co_return valid;
   if (!inspection.runtime.hosts().IsDurable(TypeOfActor(name)).value_or(true)) {
     co_return absl::FailedPreconditionError(QuotedExcerpt(name) +

@@ -111,7 +111,7 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
       inbox_capacity = hosts_.catalog().InboxCapacityOf(TypeOfActor(call.call().actor()));
     }
     if (inbox_capacity != 0 && call.sender().empty()) {
-      const absl::Status upgraded = CheckVersionForCall(router_, kProgressVersion, "a type with an inbox capacity");
+      const absl::Status upgraded = CheckVersionForCall(router_, kJobOptionsVersion, "a type with an inbox capacity");
       if (!upgraded.ok()) return done(rejection(upgraded));
       call.set_inbox_capacity(inbox_capacity);
     }

@@ -170,7 +170,7 @@ void KeyspaceAdmin::Create(const keyspace::v1::CreateKeyspaceRequest& request, D
     return done(absl::InvalidArgumentError("loading needs a creation_id"));
   if (request.replacement_id() != 0) {
     if (!request.loading()) return done(absl::InvalidArgumentError("a replacement_id needs loading"));
-    const absl::Status possible = router_.CheckClusterVersion(kMigrationVersion, "replacing a keyspace");
+    const absl::Status possible = router_.CheckClusterVersion(kKeyspaceReplacementVersion, "replacing a keyspace");
     if (!possible.ok()) return done(possible);
   }
   EtcdAdminChange change = AdminChange(EtcdAdminChange::CREATE, request.creation_id());
@@ -197,7 +197,7 @@ void KeyspaceAdmin::Load(const keyspace::v1::LoadKeyspaceRequest& request, Durat
                          Done<Keyspace> done) const {
   if (absl::Status valid = CheckLoad(request); !valid.ok()) return done(valid);
   if (!request.leases().empty()) {
-    const absl::Status possible = router_.CheckClusterVersion(kMigrationVersion, "importing leases");
+    const absl::Status possible = router_.CheckClusterVersion(kLeaseImportVersion, "importing leases");
     if (!possible.ok()) return done(possible);
   }
   EtcdAdminChange change = AdminChange(EtcdAdminChange::LOAD, request.creation_id());

@@ -80,7 +80,7 @@ void KeyspaceOwner::Evaluate(std::shared_ptr<const BatchPlan> plan, Context& con
   env.source.state = confirmed_.state;
   if (const auto volumes = assignment_.space->volumes()) env.source.limits.reserve_bytes = volumes->usable_reserve;
   if (IsErasing(plan->head))
-    env.keeps_deleted_head = assignment_.router.CheckClusterVersion(kMigrationVersion, "a deleted head").ok();
+    env.keeps_deleted_head = assignment_.router.CheckClusterVersion(kDeletedKeyspaceHeadVersion, "a deleted head").ok();
   if (plan->kind == BatchPlan::Kind::kRequests) {
     absl::StatusOr<BatchResult> result = EvaluateFrom(StateStore::ReadFrom::kMemory, *plan, env, executor);
     if (result.ok()) return Commit(*std::move(result), context);

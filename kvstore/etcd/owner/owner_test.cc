@@ -398,7 +398,7 @@ TEST(LeaseTakeoversTest, AllLeasesExpireAlthoughEachTakeoverExtendsAnother) {
 }
 
 TEST_F(KeyspaceHostTest, AReplacementOutlastsItsOwnerAndIsNotRepeated) {
-  SetClusterVersion(kMigrationVersion);
+  SetClusterVersion(kKeyspaceReplacementVersion);
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(Write(PutOf(absl::StrCat("k", i))).ok());
   EtcdWrite replace = ChangeOf(EtcdAdminChange::CREATE), open = ChangeOf(EtcdAdminChange::OPEN);
   for (EtcdWrite* write : {&replace, &open}) write->mutable_admin()->set_creation_id(7);

@@ -337,7 +337,7 @@ class HostlessTest : public WorkerFaultsTest, public ::testing::WithParamInterfa
  protected:
   HostlessTest() { cluster_.founding_format = GetParam(); }
 };
-INSTANTIATE_TEST_SUITE_P(Versions, HostlessTest, ::testing::Values(kTransactionsVersion, kProgressVersion));
+INSTANTIATE_TEST_SUITE_P(Versions, HostlessTest, ::testing::Values(kTransactionsVersion, kInboxOverflowVersion));
 
 TEST_P(HostlessTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
   constexpr int kActors = 60;
@@ -356,8 +356,9 @@ TEST_P(HostlessTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
     cluster_.RunFor(Seconds(1));
   }
   cluster_.RunFor(Seconds(5));
-  ASSERT_GT(GetParam() < kProgressVersion ? Head("probe:a").outbox().size() : Head("job:full").overflow().messages(),
-            0U);
+  ASSERT_GT(
+      GetParam() < kInboxOverflowVersion ? Head("probe:a").outbox().size() : Head("job:full").overflow().messages(),
+      0U);
   const uint64_t commits = Commits();
   cluster_.RunFor(Minutes(3));
   EXPECT_EQ(Commits(), commits);

@@ -31,6 +31,8 @@ absl::Status OutcomeUnknown() { return absl::UnknownError("the write was interru
 // Such a request concerns the whole keyspace, as it is between two batches.
 bool NeedsOwnBatch(const EtcdWrite& write) { return write.has_admin() || write.has_list_leases(); }
 
+// The answer to a request that has had no effect. A timeout or an unknown error would tell the caller that the write
+// may have been applied, and the router could not retry it.
 Outcome<ListenerAnswer> RefusalFor(const absl::Status& error) {
   if (IsDiskFull(error)) return FinalError(kNoSpace());
   return absl::IsDeadlineExceeded(error) || absl::IsUnknown(error) ? NotOwner() : error;
@@ -44,8 +46,9 @@ void OwnerCore::Add(OwnerRequest request, Reply<ListenerAnswer> reply) {
   std::deque<WaitingRequest>& queue = renews ? renewals_ : writes_;
   kKeyspaceWrites.Report(queue.size(), kMaxWaiting);
   kKeyspaceWrites.Report(waiting_bytes_, kMaxWaitingBytes);
-  if (queue.size() >= kMaxWaiting || (!renews && waiting_bytes_ + request.bytes > kMaxWaitingBytes))
-    return reply(kTooManyRequests());
+  // The limit on bytes does not apply to renewals, or a flood of large writes would let leases expire.
+  const bool too_many_bytes = !renews && waiting_bytes_ + request.bytes > kMaxWaitingBytes;
+  if (queue.size() >= kMaxWaiting || too_many_bytes) return reply(kTooManyRequests());
   waiting_bytes_ += request.bytes;
   queue.push_back({std::move(request), std::move(reply)});
 }
@@ -54,6 +57,7 @@ void OwnerCore::Resign() {
   resigned_ = true;
   Reject(renewals_, NotOwner());
   Reject(writes_, NotOwner());
+  // A batch in progress may still finish the deletion. EndBatch calls this function again.
   if (plan_ == nullptr) deleter_(UnfinishedDeletion(head_, txn_outcome_));
 }
 
@@ -73,6 +77,7 @@ bool OwnerCore::finished() const {
 Instant OwnerCore::MaintenanceDue() const {
   if (!fenced_ || holds_writes() || IsErasing(head_)) return paused_until_;
   if (!is_open()) return Instant::Never();
+  // Until the fence has extended the leases, a jump of the clock could make them expire early.
   if (fence_due_ != Instant::Never()) return fence_due_;
   if (NeedsPurge(head_, purge_below_)) return paused_until_;
   const Instant expiry = expiries_.empty() ? Instant::Never() : expiries_.begin()->first;
@@ -81,7 +86,8 @@ Instant OwnerCore::MaintenanceDue() const {
 
 Instant OwnerCore::NextDue() const {
   if (plan_ != nullptr || resigned_) return Instant::Never();
-  return std::min(MaintenanceDue(), writes_.empty() || holds_writes() ? Instant::Never() : large_writes_due_);
+  const Instant writes_due = writes_.empty() || holds_writes() ? Instant::Never() : large_writes_due_;
+  return std::min(MaintenanceDue(), writes_due);
 }
 
 bool OwnerCore::CanRenew() const {
@@ -105,38 +111,43 @@ std::shared_ptr<const BatchPlan> OwnerCore::Begin(Instant now) {
     fenced_ = false;
   }
   SchedulePurge(now);
-  const bool due = MaintenanceDue() <= now;
+  const bool maintenance_due = MaintenanceDue() <= now;
   const bool can_write = CanWrite(now);
-  if (!due && !can_write && !CanRenew()) return nullptr;
+  if (!maintenance_due && !can_write && !CanRenew()) return nullptr;
+
   plan_ = std::make_shared<BatchPlan>();
   took_small_writes_ = false;
   if (!fenced_) {
+    plan_->kind = BatchPlan::Kind::kFence;
     TakeRenewals();
     return plan_;
   }
 
-  const bool maintains = due && (!can_write || !maintained_last_);
+  // Writes and maintenance take turns, so that neither can starve the other.
+  const bool maintains = maintenance_due && (!can_write || !maintained_last_);
   maintained_last_ = maintains;
   plan_->kind = maintains ? BatchPlan::Kind::kMaintenance : BatchPlan::Kind::kRequests;
   plan_->head = head_;
   plan_->head_version = head_version_;
-  if (!maintains && now < large_writes_due_) {
-    // Together, they might be too large to pass.
-    renewed_last_ = !renewals_.empty() && (!can_write || !renewed_last_);
-    renewed_last_ ? TakeRenewals() : TakeSmallWrites();
-    return plan_;
-  }
-  TakeRenewals();
-  if (!maintains) {
+  if (maintains) {
+    TakeRenewals();
+    PlanMaintenance(now);
+  } else if (now < large_writes_due_) {
+    TakeRenewalsOrSmallWrites(can_write);
+  } else {
+    TakeRenewals();
     TakeWrites();
-    return plan_;
   }
+  return plan_;
+}
+
+// The evaluation finds all other maintenance in the head.
+void OwnerCore::PlanMaintenance(Instant now) {
   plan_->purge_below = purge_below_;
   for (const auto& [time, lease] : expiries_) {
     if (time > now || plan_->due_leases.size() == kExpiriesPerBatch) break;
     plan_->due_leases.push_back(lease);
   }
-  return plan_;
 }
 
 // The caller removes the request from its queue.
@@ -150,12 +161,16 @@ void OwnerCore::Take(WaitingRequest& request) {
 }
 
 void OwnerCore::TakeRenewals() {
-  for (; !needs_adoption_ && !renewals_.empty() && taken_.size() < kMaxWaiting; renewals_.pop_front())
+  if (needs_adoption_) return;
+  while (!renewals_.empty() && taken_.size() < kMaxWaiting) {
     Take(renewals_.front());
+    renewals_.pop_front();
+  }
 }
 
 void OwnerCore::TakeWrites() {
-  const size_t limit = std::exchange(retried_writes_, std::nullopt).value_or(kWritesPerBatch);
+  const size_t limit = retried_writes_.value_or(kWritesPerBatch);
+  retried_writes_.reset();
   for (size_t count = 0; count < limit && !writes_.empty() && !holds_writes(); ++count) {
     const bool alone = NeedsOwnBatch(writes_.front().write);
     if (alone && count > 0) return;
@@ -165,6 +180,19 @@ void OwnerCore::TakeWrites() {
   }
 }
 
+// A paced shard accepts a commit that is small, or that only renews leases. Renewals and small writes together might be
+// neither, so they take turns.
+void OwnerCore::TakeRenewalsOrSmallWrites(bool can_write) {
+  const bool renews = !renewals_.empty() && (!can_write || !renewed_last_);
+  renewed_last_ = renews;
+  if (renews) {
+    TakeRenewals();
+  } else {
+    TakeSmallWrites();
+  }
+}
+
+// Small writes overtake the large ones, which keep their places in the queue.
 void OwnerCore::TakeSmallWrites() {
   took_small_writes_ = true;
   size_t bytes = 0;
@@ -183,51 +211,73 @@ void OwnerCore::TakeSmallWrites() {
 }
 
 void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) {
-  if (Invariants::enabled()) CheckNextHead(result.writes.head);
+  if (Invariants::enabled()) CheckResult(result);
+  UpdateHead(result, head_version, now);
+  UpdateExpiries(result, now);
+  if (result.finished_deletion.has_value()) AnswerDeleter(*result.finished_deletion);
+  for (size_t i = 0; i < taken_.size(); ++i) AnswerRequest(i, result.requests[i]);
+  EndBatch(std::move(result.tallies));
+}
+
+void OwnerCore::UpdateHead(BatchResult& result, uint64_t head_version, Instant now) {
   const bool fence = plan_->kind == BatchPlan::Kind::kFence;
-  const bool replaced = head_.incarnation() != result.writes.head.incarnation();
-  // A keyspace that was just opened has leases which were never loaded.
-  fenced_ = fence || !replaced || !exists();
+  const bool existed = exists();
+  const bool new_incarnation = head_.incarnation() != result.writes.head.incarnation();
+  // A keyspace that was just opened has leases which were never loaded, and would never expire without another fence.
+  // A keyspace that this batch has created has no such leases.
+  const bool must_load_leases = !fence && existed && new_incarnation;
+  fenced_ = !must_load_leases;
   head_ = std::move(result.writes.head);
   head_version_ = result.deletes_head ? 0 : head_version;
   needs_adoption_ = result.needs_adoption;
   compaction_due_ = now + result.until_compaction;
-  if (replaced) {
+  if (new_incarnation) {
+    // The scheduled purge names a revision of another history.
     purge_below_ = head_.purge_floor();
     next_purge_due_ = Instant::Never();
   }
-  if (fence) {
-    inherited_.OnFenced(head_);
-    expiry_of_.clear();
-    expiries_.clear();
-  }
-  for (const auto& [lease, delay] : result.leases)
-    ScheduleExpiry(lease, fence ? std::max(*delay, leases::ReaperSchedule::kGracePeriod) : delay, now);
+  if (fence) inherited_.OnFenced(head_);
+}
 
-  if (result.finished_deletion.has_value()) {
-    inherited_.OnFinished(*result.finished_deletion);
-    EtcdWriteResult deleted;
-    *deleted.mutable_outcome() = std::exchange(txn_outcome_, std::nullopt).value_or(*result.finished_deletion);
-    deleted.mutable_head()->set_revision(head_.revision());
-    Answer(deleter_, std::move(deleted));
+void OwnerCore::UpdateExpiries(const BatchResult& result, Instant now) {
+  if (plan_->kind != BatchPlan::Kind::kFence) {
+    for (const auto& [lease, delay] : result.leases) ScheduleExpiry(lease, delay, now);
+    return;
   }
-  for (size_t i = 0; i < taken_.size(); ++i) {
-    std::optional<absl::StatusOr<EtcdWriteResult>>& answer = result.requests[i].answer;
-    if (!answer.has_value()) continue;
-    if (plan_->requests[i].has_await_deletion()) answer = inherited_.ResultFor(plan_->requests[i].await_deletion());
-    if (result.requests[i].staged) {
-      deleter_ = std::move(taken_[i].reply);
-      txn_outcome_ = plan_->requests[i].has_txn() ? std::optional((*answer)->outcome()) : std::nullopt;
-    } else if (!answer->ok()) {
-      taken_[i].reply(FinalError(answer->status()));
-    } else {
-      if (plan_->requests[i].has_list_leases()) {
-        for (const auto& [time, lease] : expiries_) (*answer)->add_leases(lease);
-      }
-      Answer(taken_[i].reply, **std::move(answer));
+  // A fence has loaded all leases. Their holders may have been unable to renew them, and get a grace period to do so.
+  expiry_of_.clear();
+  expiries_.clear();
+  for (const auto& [lease, delay] : result.leases) {
+    ScheduleExpiry(lease, std::max(*delay, leases::ReaperSchedule::kGracePeriod), now);
+  }
+}
+
+void OwnerCore::AnswerDeleter(const EtcdOutcome& deletion) {
+  inherited_.OnFinished(deletion);
+  EtcdWriteResult deleted;
+  *deleted.mutable_outcome() = std::exchange(txn_outcome_, std::nullopt).value_or(deletion);
+  deleted.mutable_head()->set_revision(head_.revision());
+  Answer(deleter_, std::move(deleted));
+}
+
+void OwnerCore::AnswerRequest(size_t index, RequestResult& result) {
+  std::optional<absl::StatusOr<EtcdWriteResult>>& answer = result.answer;
+  if (!answer.has_value()) return;  // The request was deferred, and EndBatch queues it again.
+  const EtcdWrite& request = plan_->requests[index];
+  Reply<ListenerAnswer>& reply = taken_[index].reply;
+  if (request.has_await_deletion()) answer = inherited_.ResultFor(request.await_deletion());
+  if (result.staged) {
+    // Nobody can read the deletion's revision until the last stage publishes it, so the caller must wait for that.
+    deleter_ = std::move(reply);
+    txn_outcome_ = request.has_txn() ? std::optional((*answer)->outcome()) : std::nullopt;
+  } else if (!answer->ok()) {
+    reply(FinalError(answer->status()));
+  } else {
+    if (request.has_list_leases()) {
+      for (const auto& [time, lease] : expiries_) (*answer)->add_leases(lease);
     }
+    Answer(reply, **std::move(answer));
   }
-  EndBatch(std::move(result.tallies));
 }
 
 void OwnerCore::Answer(Reply<ListenerAnswer>& reply, EtcdWriteResult result) const {
@@ -240,52 +290,54 @@ void OwnerCore::Answer(Reply<ListenerAnswer>& reply, EtcdWriteResult result) con
 }
 
 void OwnerCore::Fail(const absl::Status& error, const BatchResult* attempted, Instant now) {
-  const bool fence = plan_->kind == BatchPlan::Kind::kFence;
-  if (attempted != nullptr && !fence && replica::IsReturnedByPacing(error))
-    return PostponeLargeWrites(error, *attempted, now);
-  if (attempted != nullptr && IsDiskFull(error) &&
-      std::ranges::any_of(attempted->requests, &RequestResult::adds_data)) {
-    retried_writes_ = 0;
-    for (size_t i = 0; i < taken_.size(); ++i) {
-      if (attempted->requests[i].adds_data) taken_[i].reply(RefusalFor(error));
-      if (taken_[i].reply.asked() && !plan_->requests[i].has_renew()) ++*retried_writes_;
+  if (attempted != nullptr) {
+    if (Invariants::enabled()) {
+      CHECK_EQ(attempted->requests.size(), taken_.size());
     }
-    return EndBatch();
+    // A fence has no writes to postpone, and would be repeated without a pause.
+    if (plan_->kind != BatchPlan::Kind::kFence && replica::IsReturnedByPacing(error)) {
+      return PostponeLargeWrites(error, *attempted, now);
+    }
+    if (IsDiskFull(error) && std::ranges::any_of(attempted->requests, &RequestResult::adds_data)) {
+      return RepeatWithoutAddingData(error, *attempted);
+    }
+    if (absl::IsResourceExhausted(error) && !plan_->OnlyRenews()) return RepeatRenewalsAlone(error, now);
   }
-  if (attempted != nullptr && absl::IsResourceExhausted(error) && !plan_->OnlyRenews())
-    return RepeatRenewalsAlone(error, now);
-  const bool may_land = attempted != nullptr && !absl::IsUnavailable(error) && !absl::IsResourceExhausted(error);
-  for (size_t i = 0; i < taken_.size(); ++i) {
-    const bool evaluated = may_land && attempted->requests[i].answer.has_value();
-    taken_[i].reply(evaluated ? OutcomeUnknown() : RefusalFor(may_land ? NotOwner() : error));
-  }
-  if (may_land || absl::IsUnavailable(error)) {
-    fenced_ = false;
-    deleter_(UnfinishedDeletion(head_, txn_outcome_));
-  }
-  if (fence) Reject(writes_, error);
-  // Renewals that came too late for a refused fence get the next one, which the shard may accept because of them.
-  if (fence && (attempted == nullptr || !absl::IsResourceExhausted(error))) Reject(renewals_, error);
-  if (plan_->kind != BatchPlan::Kind::kRequests) paused_until_ = now + kPauseAfterFailure;
-  EndBatch();
+  FailAllRequests(error, attempted, now);
 }
 
 void OwnerCore::PostponeLargeWrites(const absl::Status& error, const BatchResult& attempted, Instant now) {
   const Instant retry = now + kPauseAfterFailure;
-  (plan_->kind == BatchPlan::Kind::kMaintenance ? paused_until_ : large_writes_due_) = retry;
-  renewed_last_ = false;
+  if (plan_->kind == BatchPlan::Kind::kMaintenance) {
+    paused_until_ = retry;
+  } else {
+    large_writes_due_ = retry;
+  }
+  renewed_last_ = false;  // The renewals of this batch have been delayed already, so they get the first turn.
   for (size_t i = 0; i < taken_.size(); ++i) {
     WaitingRequest& request = taken_[i];
     if (plan_->requests[i].has_renew()) continue;
     // Doubling ensures that a batch which seemed small is not repeated for ever, as when its head is large.
-    request.commit_bytes = std::max(
-        {attempted.requests[i].commit_bytes, request.commit_bytes, took_small_writes_ ? 2 * request.weight() : 0});
-    // After a timeout, the caller would not know that nothing was done.
+    const size_t doubled = took_small_writes_ ? 2 * request.weight() : 0;
+    request.commit_bytes = std::max({attempted.requests[i].commit_bytes, request.commit_bytes, doubled});
+    // A large write that would time out is refused now. After a timeout, the caller would not know that nothing was
+    // done.
     if (request.weight() > kMaxSmallBatchBytes && replica::IsNearDeadline(request.reply, retry)) request.reply(error);
   }
   EndBatch();
 }
 
+// A full disk still accepts deletions and renewals. They must not fail because they shared a commit with a put.
+void OwnerCore::RepeatWithoutAddingData(const absl::Status& error, const BatchResult& attempted) {
+  retried_writes_ = 0;
+  for (size_t i = 0; i < taken_.size(); ++i) {
+    if (attempted.requests[i].adds_data) taken_[i].reply(RefusalFor(error));
+    if (taken_[i].reply.asked() && !plan_->requests[i].has_renew()) ++*retried_writes_;
+  }
+  EndBatch();
+}
+
+// A shard that refuses other writes, as when it has lost data files, still accepts a commit that only renews leases.
 void OwnerCore::RepeatRenewalsAlone(const absl::Status& error, Instant now) {
   for (size_t i = 0; i < taken_.size(); ++i) {
     if (plan_->requests[i].has_renew()) {
@@ -298,14 +350,47 @@ void OwnerCore::RepeatRenewalsAlone(const absl::Status& error, Instant now) {
   EndBatch();
 }
 
+void OwnerCore::FailAllRequests(const absl::Status& error, const BatchResult* attempted, Instant now) {
+  // Only these two codes promise that a commit has had no effect.
+  const bool may_land = attempted != nullptr && !absl::IsUnavailable(error) && !absl::IsResourceExhausted(error);
+  for (size_t i = 0; i < taken_.size(); ++i) {
+    Reply<ListenerAnswer>& reply = taken_[i].reply;
+    if (!may_land) {
+      reply(RefusalFor(error));
+    } else if (attempted->requests[i].answer.has_value()) {
+      reply(OutcomeUnknown());
+    } else {
+      reply(RefusalFor(NotOwner()));  // The request was deferred, so the caller may retry it.
+    }
+  }
+  // The stored head may differ from `head_`, through this commit or another owner's. The deletion may then have been
+  // finished without this owner's knowledge, so its caller must ask again (inherited_deletion.h).
+  if (may_land || absl::IsUnavailable(error)) {
+    fenced_ = false;
+    deleter_(UnfinishedDeletion(head_, txn_outcome_));
+  }
+  if (plan_->kind == BatchPlan::Kind::kFence) {
+    // No request can be served without a fence, and one that kept waiting would start the next fence without a pause.
+    Reject(writes_, error);
+    // Renewals that came too late for a refused fence get the next one, which the shard may accept because of them.
+    const bool refused_by_shard = attempted != nullptr && absl::IsResourceExhausted(error);
+    if (!refused_by_shard) Reject(renewals_, error);
+  }
+  // The owner's own work is still due, and would otherwise be retried in a busy loop.
+  if (plan_->kind != BatchPlan::Kind::kRequests) paused_until_ = now + kPauseAfterFailure;
+  EndBatch();
+}
+
 void OwnerCore::EndBatch(std::map<size_t, PastTallies> tallies) {
+  // The loop runs backwards, so that the requests which return to the front keep their order.
   for (; !taken_.empty(); taken_.pop_back()) {
-    WaitingRequest& request = taken_.back();
+    const size_t index = taken_.size() - 1;
+    WaitingRequest& request = taken_[index];
     if (!request.reply.asked()) continue;
-    request.write = std::move(plan_->requests[taken_.size() - 1]);
+    request.write = std::move(plan_->requests[index]);
     waiting_bytes_ += request.bytes;
     std::deque<WaitingRequest>& queue = request.write.has_renew() ? renewals_ : writes_;
-    if (const auto measured = tallies.extract(taken_.size() - 1)) {
+    if (const auto measured = tallies.extract(index)) {
       request.tallies = std::move(measured.mapped());
       queue.push_back(std::move(request));
     } else {
@@ -313,6 +398,7 @@ void OwnerCore::EndBatch(std::map<size_t, PastTallies> tallies) {
     }
   }
   plan_ = nullptr;
+  // A resigned owner begins no further batch, so the requests that were just queued again must be refused.
   if (resigned_) Resign();
 }
 
@@ -346,6 +432,17 @@ void OwnerCore::CheckInvariants() const {
   for (const WaitingRequest& request : renewals_) bytes += request.bytes;
   for (const WaitingRequest& request : writes_) bytes += request.bytes;
   CHECK_EQ(waiting_bytes_, bytes);
+}
+
+void OwnerCore::CheckResult(const BatchResult& result) const {
+  CHECK(plan_ != nullptr) << "a batch ends only once";
+  CHECK_EQ(result.requests.size(), taken_.size());
+  CHECK(std::ranges::is_partitioned(plan_->requests, &EtcdWrite::has_renew)) << "renewals come first";
+  if (plan_->kind == BatchPlan::Kind::kFence) {
+    CHECK(plan_->OnlyRenews());
+    for (const auto& [lease, delay] : result.leases) CHECK(delay.has_value()) << "a fence ends no lease";
+  }
+  CheckNextHead(result.writes.head);
 }
 
 void OwnerCore::CheckNextHead(const EtcdHead& next) const {

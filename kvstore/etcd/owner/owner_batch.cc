@@ -13,11 +13,15 @@
 namespace troupe::etcd {
 namespace {
 
+// The TTL that etcd reports for a lease that does not exist.
+constexpr int64_t kTtlOfUnknownLease = -1;
+
 // Such an error ends the whole batch. Any other is the answer to one request.
 bool IsStoreFailure(const absl::Status& status) {
   return (absl::IsUnavailable(status) || absl::IsDataLoss(status)) && !IsEtcdError(status) && !IsDeferred(status);
 }
 
+// Evaluates one plan against the local state. All changes collect in the result, where later requests see them.
 class BatchEvaluation {
  public:
   BatchEvaluation(const BatchPlan& plan, const BatchEnv& env)
@@ -28,15 +32,14 @@ class BatchEvaluation {
     result_.requests.resize(plan_.requests.size());
     absl::Status status = plan_.kind == BatchPlan::Kind::kFence ? Fence() : ServeAndMaintain();
     if (IsStoreFailure(status)) return status;
-    // Rows that were dropped or changed meanwhile prove nothing, not even that they are malformed.
-    RowReader reader(env_.source);
-    uint64_t version = 0;
-    reader.Head(&version);
-    if (!reader.status().ok()) return reader.status();
-    if (version != result_.head_version) return NotOwner();
+    // Rows that were dropped or changed meanwhile prove nothing, not even that they are malformed. So this check comes
+    // before any other error is reported.
+    if (absl::Status unchanged = CheckHeadVersion(); !unchanged.ok()) return unchanged;
+    // Deferred maintenance is left for a later batch, and the work before it is committed.
     if (!status.ok() && !IsDeferred(status)) return status;
 
     if (!existed_ && !writes_.changed) {
+      // Nothing has created the keyspace, so the owner must not keep the head that was prepared for it.
       head_ = DeletedHead(head_.first_revision());
     } else if (head_.closed() == EtcdHead::OPEN) {
       result_.until_compaction = UntilCompaction();
@@ -46,12 +49,22 @@ class BatchEvaluation {
   }
 
  private:
+  absl::Status CheckHeadVersion() const {
+    RowReader reader(env_.source);
+    uint64_t version = 0;
+    reader.Head(&version);
+    if (!reader.status().ok()) return reader.status();
+    return version == result_.head_version ? absl::OkStatus() : NotOwner();
+  }
+
   Duration Since(uint64_t time) const { return absl::Milliseconds(env_.clock - std::min(env_.clock, time)); }
 
   // Negative once the TTL has passed.
   Duration TimeLeft(const LeaseRecord& lease) const {
     return absl::Milliseconds(ExpiryTime(lease, env_.clock, head_)) - absl::Milliseconds(env_.clock);
   }
+
+  // The margin keeps a lease from expiring early if it was renewed by another node's clock.
   Duration UntilExpiry(const LeaseRecord& lease) const { return TimeLeft(lease) + absl::Milliseconds(kClocksDiffer); }
 
   Duration UntilCompaction() const {
@@ -63,15 +76,19 @@ class BatchEvaluation {
     RowReader reader(env_.source);
     head_ = reader.Head(&result_.head_version).value_or(DeletedHead(0));
     existed_ = head_.closed() != EtcdHead::DELETED;
+    // Rewriting the head raises its row's version, so that the guard of any earlier commit fails. A missing keyspace is
+    // only checked, or any request for it would leave a row behind.
     writes_.changed = existed_;
     if (head_.closed() == EtcdHead::OPEN) {
       const std::map<int64_t, LeaseRecord> all_leases = reader.Leases();
       RecordTakeover(all_leases, env_.clock, head_);
       for (const auto& [id, lease] : all_leases) result_.leases.emplace_back(id, UntilExpiry(lease));
     }
-    // With its renewals, a fence is accepted even by a shard that has lost data files.
+    if (!reader.status().ok()) return reader.status();
+    // With its renewals, a fence is accepted even by a shard that has lost data files. If the keyspace is closed or
+    // must first be adopted, they are left for a later batch.
     const bool renews = head_.closed() == EtcdHead::OPEN && head_.cluster_id() == env_.cluster_id;
-    return reader.status().ok() && renews ? ServeAndMaintain() : reader.status();
+    return renews ? ServeAndMaintain() : absl::OkStatus();
   }
 
   absl::Status ServeAndMaintain() {
@@ -83,29 +100,39 @@ class BatchEvaluation {
         // Renewals have space of their own in the log entry, or a request that needs a whole batch would starve.
         writes_.bytes = 0;
       } else if (!result_.requests[i].answer.has_value() || !env_.has_time()) {
+        // The remaining requests get no answer, and the owner queues them again. Renewals never end the loop, since
+        // their leases could expire while they wait.
         break;
       }
     }
     return plan_.kind == BatchPlan::Kind::kMaintenance ? Maintain() : absl::OkStatus();
   }
 
+  // Fails only if the store does. Any other error becomes the answer, and a deferred request gets no answer.
   absl::Status Serve(size_t index) {
     const EtcdWrite& request = plan_.requests[index];
     RequestResult& result = result_.requests[index];
     const bool was_staged = head_.has_staged();
     const size_t bytes_before = writes_.bytes;
-    writes_.adds_data = false;
+    writes_.adds_data = false;  // It is reset for each request, so that a full disk refuses only those that add data.
     EtcdWriteResult answer;
     PastTallies tallies = plan_.tallies.contains(index) ? plan_.tallies.at(index) : PastTallies();
     absl::Status status = Dispatch(request, tallies, answer);
     if (IsStoreFailure(status)) return status;
     if (IsStillMeasuring(status)) result_.tallies[index] = std::move(tallies);
+    // A restored head may bring a staged deletion with it. That is not the request's own, and has no outcome to await.
     const bool staging = !was_staged && head_.has_staged() && !request.has_admin();
     result = {.adds_data = writes_.adds_data, .commit_bytes = writes_.bytes - bytes_before, .staged = staging};
-    if (IsDeferred(status) || (request.has_admin() && status.ok() && lifecycle_.unfinished())) return absl::OkStatus();
+    const bool needs_another_step = request.has_admin() && status.ok() && lifecycle_.unfinished();
+    if (IsDeferred(status) || needs_another_step) return absl::OkStatus();
+
     if (request.has_admin()) *answer.mutable_head() = head_;
     answer.mutable_head()->set_revision(head_.revision());
-    status.ok() ? result.answer.emplace(std::move(answer)) : result.answer.emplace(std::move(status));
+    if (status.ok()) {
+      result.answer.emplace(std::move(answer));
+    } else {
+      result.answer.emplace(std::move(status));
+    }
     return absl::OkStatus();
   }
 
@@ -119,21 +146,22 @@ class BatchEvaluation {
   }
 
   absl::Status Dispatch(const EtcdWrite& request, PastTallies& tallies, EtcdWriteResult& answer) {
-    const auto keep = [&answer](absl::StatusOr<EtcdOutcome> outcome) {
+    const auto keep_outcome = [&answer](absl::StatusOr<EtcdOutcome> outcome) {
       if (outcome.ok()) answer.mutable_outcome()->Swap(&*outcome);
       return outcome.status();
     };
     if (request.has_admin()) return lifecycle_.Change(request.admin(), existed_);
+    // Only the default keyspace is created by its first write.
     if (!existed_ && env_.source.keyspace != kDefaultKeyspace) return kNoKeyspace();
     if (head_.closed() != EtcdHead::OPEN) return kKeyspaceClosed();
     if (absl::Status allowed = CheckLeaseKeys(request, evaluator_); !allowed.ok()) return allowed;
     switch (request.request_case()) {
       case EtcdWrite::kPut:
-        return keep(evaluator_.Put(request.put()));
+        return keep_outcome(evaluator_.Put(request.put()));
       case EtcdWrite::kDeleteRange:
-        return keep(EvaluatorFor(request).DeleteRange(request.delete_range()));
+        return keep_outcome(EvaluatorFor(request).DeleteRange(request.delete_range()));
       case EtcdWrite::kTxn:
-        return keep(EvaluatorFor(request).Txn(request.txn(), tallies));
+        return keep_outcome(EvaluatorFor(request).Txn(request.txn(), tallies));
       case EtcdWrite::kCompact:
         return evaluator_.Compact(request.compact());
       case EtcdWrite::kGrant: {
@@ -144,12 +172,12 @@ class BatchEvaluation {
       case EtcdWrite::kRenew:
         return StartTtl(request.renew(), evaluator_.Renew(request.renew()), answer);
       case EtcdWrite::kRevoke:
-        return keep(Revoke(request.revoke()));
+        return keep_outcome(Revoke(request.revoke()));
       case EtcdWrite::kTimeToLive:
         return Describe(request.time_to_live(), answer);
       case EtcdWrite::kListLeases:
       case EtcdWrite::kAwaitDeletion:
-        return absl::OkStatus();  // the core has them in memory
+        return absl::OkStatus();  // OwnerCore fills in these answers from its memory.
       default:
         return absl::UnimplementedError("the keyspace's owner does not know this request");
     }
@@ -158,20 +186,23 @@ class BatchEvaluation {
   absl::Status StartTtl(int64_t lease, const absl::StatusOr<int64_t>& ttl, EtcdWriteResult& answer) {
     answer.set_lease(lease);
     answer.set_ttl(ttl.value_or(0));
-    if (answer.ttl() > 0)
+    // Renewing an unknown lease succeeds with a TTL of 0, and leaves nothing to expire.
+    if (answer.ttl() > 0) {
       result_.leases.emplace_back(lease, UntilExpiry({.ttl_seconds = *ttl, .renewed_ms = env_.clock}));
+    }
     return ttl.status();
   }
 
   absl::StatusOr<EtcdOutcome> Revoke(int64_t lease) {
     absl::StatusOr<EtcdOutcome> outcome = evaluator_.Revoke(lease);
+    // If the deletion of its keys is staged, the lease ends only with the last stage, in ContinueDeletion.
     if (outcome.ok() && !head_.has_staged()) result_.leases.emplace_back(lease, std::nullopt);
     return outcome;
   }
 
   absl::Status Describe(const EtcdWrite::TimeToLive& request, EtcdWriteResult& answer) {
     const absl::StatusOr<std::optional<LeaseRecord>> lease = evaluator_.FindLease(request.lease());
-    answer.set_ttl(-1);
+    answer.set_ttl(kTtlOfUnknownLease);
     if (!lease.ok() || !lease->has_value()) return lease.status();
     answer.set_ttl(std::max<int64_t>(0, absl::ToInt64Seconds(TimeLeft(**lease))));
     answer.set_granted_ttl((*lease)->ttl_seconds);
@@ -183,13 +214,16 @@ class BatchEvaluation {
     return absl::OkStatus();
   }
 
+  // Erasing, a staged deletion and an adoption hold up all writes, so each comes before the routine work.
   absl::Status Maintain() {
     if (IsErasing(head_)) return Erase();
     if (head_.has_staged()) return ContinueDeletion();
+    // A recovery may have lost writes. Opening the keyspace again skips ahead, so that their revisions do not recur.
     if (head_.cluster_id() != env_.cluster_id) return lifecycle_.Open(/*above_revision=*/0);
     if (absl::Status compacted = CompactIfDue(); !compacted.ok()) return compacted;
     for (const int64_t lease : plan_.due_leases) {
-      if (absl::Status expired = ExpireIfDue(lease); !expired.ok() || !env_.has_time()) return expired;
+      if (absl::Status expired = ExpireIfDue(lease); !expired.ok()) return expired;
+      if (!env_.has_time()) return absl::OkStatus();
     }
     return NeedsPurge(head_, plan_.purge_below) ? evaluator_.Purge(plan_.purge_below) : absl::OkStatus();
   }
@@ -197,6 +231,8 @@ class BatchEvaluation {
   absl::Status Erase() {
     const absl::StatusOr<bool> only_head = evaluator_.Erase();
     if (only_head.value_or(false)) lifecycle_.FinishErasing();
+    // The row stays if it holds the first revision of a successor. Otherwise revisions would recur, and watchers would
+    // miss events.
     result_.deletes_head = head_.closed() == EtcdHead::DELETED && head_.first_revision() == 0;
     writes_.changed = true;
     return only_head.status();
@@ -211,6 +247,8 @@ class BatchEvaluation {
     return absl::OkStatus();
   }
 
+  // Compacts up to the revision that was noted one history period ago, and notes the current one for the next time. So
+  // at least a whole period of history remains.
   absl::Status CompactIfDue() {
     if (UntilCompaction() > absl::ZeroDuration()) return absl::OkStatus();
     const int64_t revision = head_.checkpoint_revision();
@@ -235,7 +273,7 @@ class BatchEvaluation {
   BatchResult result_;
   RowBatch& writes_ = result_.writes;
   EtcdHead& head_ = writes_.head;
-  bool existed_ = head_.closed() != EtcdHead::DELETED;  // before this batch
+  bool existed_ = head_.closed() != EtcdHead::DELETED;  // whether the keyspace existed before this batch
   Random random_{env_.seed};
   Evaluator evaluator_{env_.source, writes_};
   KeyspaceLifecycle lifecycle_{env_, evaluator_, writes_, random_};

@@ -28,10 +28,13 @@ struct BatchPlan {
   };
 
   Kind kind = Kind::kFence;
+  // The head as of the last commit, and the version of its row, or 0 if there is none. A fence reads both itself.
   EtcdHead head = {};
-  uint64_t head_version = 0;                   // of its row; 0 if there is none
-  std::vector<EtcdWrite> requests = {};        // renewals come first, and at most they accompany an EtcdAdminChange
+  uint64_t head_version = 0;
+  // Renewals come first. An EtcdAdminChange shares its batch with nothing but renewals.
+  std::vector<EtcdWrite> requests = {};
   std::map<size_t, PastTallies> tallies = {};  // from earlier batches, by the request's index
+  // For maintenance: the leases that may have expired, and the revision below which history may be discarded.
   std::vector<int64_t> due_leases = {};
   int64_t purge_below = 0;
 
@@ -42,8 +45,8 @@ struct BatchPlan {
 struct BatchEnv {
   RowSource source;
   std::string cluster_id;
-  bool keeps_deleted_head = false;  // whether the cluster version allows that
-  uint64_t clock = 0;               // the shard's
+  bool keeps_deleted_head = false;  // whether the cluster version lets a deleted keyspace keep its head row
+  uint64_t clock = 0;               // the shard's clock, in milliseconds
   uint64_t seed = 0;                // for new IDs
   // Once this is false, further requests are deferred, so that costly ones cannot hold up the next renewals.
   std::function<bool()> has_time = [] { return true; };
@@ -51,7 +54,7 @@ struct BatchEnv {
 
 struct RequestResult {
   std::optional<absl::StatusOr<EtcdWriteResult>> answer = std::nullopt;  // none if it was deferred
-  bool adds_data = false;
+  bool adds_data = false;   // whether a full disk refuses the commit because of this request
   size_t commit_bytes = 0;  // what its rows add to the commit
   bool staged = false;      // it began a staged deletion, so its answer waits for the last stage
 };
@@ -59,12 +62,12 @@ struct RequestResult {
 struct BatchResult {
   RowBatch writes;
   uint64_t head_version = 0;  // all of this holds only if the head's row still has this version
-  bool deletes_head = false;
-  bool only_renews = false;  // as its plan does
-  std::vector<RequestResult> requests = {};
-  std::map<size_t, PastTallies> tallies = {};  // of those that are still being measured, by index
-  std::optional<EtcdOutcome> finished_deletion = std::nullopt;
-  // In order: when each of these leases expires, or none if it has ended.
+  bool deletes_head = false;  // whether the commit removes the head's row, which is the last of the keyspace
+  bool only_renews = false;   // BatchPlan::OnlyRenews
+  std::vector<RequestResult> requests = {};    // one for each request of the plan
+  std::map<size_t, PastTallies> tallies = {};  // for the requests that are still being measured, by index
+  std::optional<EtcdOutcome> finished_deletion = std::nullopt;  // set by the last stage of a staged deletion
+  // The time until each of these leases expires, or none if it has ended. A later entry replaces an earlier one.
   std::vector<std::pair<int64_t, std::optional<Duration>>> leases = {};
   Duration until_compaction = absl::InfiniteDuration();
   bool needs_adoption = false;  // the head is that of the cluster before a recovery

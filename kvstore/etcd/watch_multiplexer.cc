@@ -1,10 +1,13 @@
 #include "kvstore/etcd/watch_multiplexer.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/keyspace/limits.h"
+#include "support/invariants.h"
 
 namespace troupe::etcd {
 namespace {
@@ -14,6 +17,7 @@ constexpr int kProgressSeconds = 5;
 // Enough for any page, and for any revision that the feed keeps.
 constexpr size_t kFetchBytes = kRecentEventBytes + WatchOutput::kRoundBytes;
 
+// Estimates of the memory that requests, streams and watches take, which is charged to the budgets in WatchContext.
 constexpr size_t kBytesOfRequest = 256;
 // A few small requests of a stream may wait whatever other streams hold.
 constexpr size_t kOwnRequestBytes = 1 << 10;
@@ -30,6 +34,15 @@ KeyBounds WatchedKeys(const etcdserverpb::WatchCreateRequest& request) {
   return BoundsOfRange(request.key().empty() ? std::string(1, '\0') : request.key(), request.range_end());
 }
 
+EventFilter FilterForWatch(const etcdserverpb::WatchCreateRequest& request, int64_t compacted) {
+  EventFilter filter{.keys = WatchedKeys(request), .prev_kv = request.prev_kv(), .compacted = compacted};
+  for (const int excluded : request.filters()) {
+    if (excluded == etcdserverpb::WatchCreateRequest::NOPUT) filter.puts = false;
+    if (excluded == etcdserverpb::WatchCreateRequest::NODELETE) filter.deletes = false;
+  }
+  return filter;
+}
+
 // The revision in the header of a response with these events. As in etcd, a watch that has caught up gets the revision
 // of its creation. But clients resume from the header, so it stays below any event that is still to be sent.
 int64_t HeaderRevision(const EventCursor& cursor, const EventWindow::Selection& selection) {
@@ -39,6 +52,7 @@ int64_t HeaderRevision(const EventCursor& cursor, const EventWindow::Selection& 
 
 }  // namespace
 
+// The side of the stream that the server calls, outside the strand. It touches the stream only through posted work.
 class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::WatchRequest> {
  public:
   Session(WatchContext& context, const std::string& keyspace, std::shared_ptr<WatchMultiplexer> stream,
@@ -69,17 +83,25 @@ class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::Watch
     const size_t bytes = kBytesOfRequest + request.SpaceUsedLong();
     ReadReservation memory = shared_memory_.TryReserve(bytes);
     if (memory == nullptr && bytes <= kOwnRequestBytes) memory = own_memory_.TryReserve(bytes);
-    refused_ = memory == nullptr;
-    if (refused_) return strand_->Post([stream = stream_] { stream->Finish(kTooManyRequests()); });
+    if (memory == nullptr) {
+      // The whole stream ends, because clients match responses by order, and so no single request can be left out.
+      refused_ = true;
+      strand_->Post([stream = stream_] { stream->Finish(kTooManyRequests()); });
+      return;
+    }
     const bool denied =
         request.has_create_request() && may_watch_ != nullptr && !may_watch_(WatchedKeys(request.create_request()));
     strand_->Post([stream = stream_, request = std::move(request), memory = std::move(memory), denied]() mutable {
       if (stream->stopped_) return;
-      stream->requests_.push_back({std::move(request), std::move(memory), stream->feed_->Synchronize(), denied});
+      stream->requests_.push_back({.message = std::move(request),
+                                   .memory = std::move(memory),
+                                   .ticket = stream->feed_->Synchronize(),
+                                   .denied = denied});
       stream->feed_->Notify(*stream);
     });
   }
 
+  // The watches go on after the client has closed its side of the stream.
   bool Drain() override { return true; }
 
  private:
@@ -88,7 +110,7 @@ class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::Watch
   const ReadBudget own_memory_{kOwnRequestBytes};
   const WatchPermission may_watch_;
   std::shared_ptr<WatchMultiplexer> stream_;
-  bool refused_ = false;
+  bool refused_ = false;  // set when a request finds no memory; all later ones are ignored
 };
 
 std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> WatchMultiplexer::Open(WatchContext& context,
@@ -118,47 +140,62 @@ void WatchMultiplexer::Answer(Request& request) {
 
 void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, bool denied) {
   if (request.key().empty()) request.set_key(std::string(1, '\0'));
-  const int64_t start = request.start_revision(), now = feed_->revision();
-  EventFilter filter{
-      .keys = WatchedKeys(request), .prev_kv = request.prev_kv(), .compacted = std::min(feed_->compacted(), now)};
-  for (const int excluded : request.filters()) {
-    if (excluded == etcdserverpb::WatchCreateRequest::NOPUT) filter.puts = false;
-    if (excluded == etcdserverpb::WatchCreateRequest::NODELETE) filter.deletes = false;
-  }
-
+  const int64_t now = feed_->revision();
+  EventFilter filter = FilterForWatch(request, std::min(feed_->compacted(), now));
   ReadReservation registration = feed_->Register(kBytesOfWatch + kCopiesOfWatchedKey * request.ByteSizeLong());
-  int64_t id = request.watch_id();
+
+  // As in etcd, a refused watch is reported as both created and canceled, and the stream goes on.
   etcdserverpb::WatchResponse response = Response(kNoWatchId, now);
   response.set_created(true);
-  if (start < 0) {
-    response.set_cancel_reason(std::string(kCompacted().message()));
-  } else if (denied) {
-    response.set_cancel_reason(kWatchDeniedReason);
-  } else if (!filter.keys.EndsAfter(filter.keys.begin)) {
-    response.set_cancel_reason("mvcc: watcher range is empty");
-  } else if (id != 0 && cursors_.contains(id)) {
-    response.set_cancel_reason("mvcc: duplicate watch ID provided on the WatchStream");
-  } else if (registration == nullptr) {
-    response.set_cancel_reason(std::string(kTooManyRequests().message()));
+  if (std::string reason = ReasonToRefuse(request, filter.keys, denied, registration); !reason.empty()) {
+    response.set_cancel_reason(std::move(reason));
+    response.set_canceled(true);
+    output_.Send(std::move(response));
+    return;
   }
-  response.set_canceled(!response.cancel_reason().empty());
-  if (response.canceled()) return output_.Send(std::move(response));
-  if (id == 0) {
-    while (cursors_.contains(next_watch_id_)) ++next_watch_id_;
-    id = next_watch_id_++;
-  }
+  const int64_t id = request.watch_id() != 0 ? request.watch_id() : AssignWatchId();
   response.set_watch_id(id);
   output_.Send(std::move(response));
 
-  cursors_[id] = std::make_shared<EventCursor>(
-      EventCursor{this, id, std::move(request), now, std::move(registration), std::move(filter)});
-  EventCursor& cursor = *cursors_[id];
+  cursors_[id] = std::make_shared<EventCursor>(EventCursor{.stream = this,
+                                                           .id = id,
+                                                           .request = std::move(request),
+                                                           .created_revision = now,
+                                                           .registration = std::move(registration),
+                                                           .filter = std::move(filter)});
+  StartCursor(*cursors_[id]);
+}
+
+std::string WatchMultiplexer::ReasonToRefuse(const etcdserverpb::WatchCreateRequest& request, const KeyBounds& keys,
+                                             bool denied, const ReadReservation& registration) const {
+  if (request.start_revision() < 0) return std::string(kCompacted().message());
+  if (denied) return kWatchDeniedReason;
+  if (!keys.EndsAfter(keys.begin)) return "mvcc: watcher range is empty";
+  if (request.watch_id() != 0 && cursors_.contains(request.watch_id())) {
+    return "mvcc: duplicate watch ID provided on the WatchStream";
+  }
+  if (registration == nullptr) return std::string(kTooManyRequests().message());
+  return "";
+}
+
+// Skips the IDs that the client has chosen for other watches.
+int64_t WatchMultiplexer::AssignWatchId() {
+  while (cursors_.contains(next_watch_id_)) ++next_watch_id_;
+  return next_watch_id_++;
+}
+
+void WatchMultiplexer::StartCursor(EventCursor& cursor) {
+  const int64_t start = cursor.request.start_revision();
+  const int64_t now = cursor.created_revision;
   cursor.next = start == 0 ? now + 1 : start;
-  // The feed may already have a part of the next revision.
-  cursor.last = feed_->recent().end().index == 0 ? now : now + 1;
+  // The feed may already have a part of the next revision. It will not offer those events again, so the cursor must
+  // read that revision in any case.
+  const bool has_partial_revision = feed_->recent().end().index != 0;
+  cursor.last = has_partial_revision ? now + 1 : now;
   feed_->Add(cursor);
   ++context_.watches;
   if (cursor.idle()) return;
+  // A watch must not start below the compacted revision, even if the feed still has its events.
   if (start != 0 && start < feed_->compacted()) cursor.compact_revision = feed_->compacted();
   Schedule(cursor);
 }
@@ -167,6 +204,7 @@ void WatchMultiplexer::Cancel(int64_t id) {
   const auto found = cursors_.extract(id);
   if (found.empty()) return;
   EventCursor& cursor = *found.mapped();
+  // Events that were written before the request go out ahead of its response, as far as they are at hand and fit.
   if (cursor.compact_revision == 0 && feed_->HasEventsOf(cursor)) SendRecent(cursor);
   Retire(cursor);
   etcdserverpb::WatchResponse response = Response(id, feed_->revision());
@@ -175,7 +213,8 @@ void WatchMultiplexer::Cancel(int64_t id) {
 }
 
 void WatchMultiplexer::Retire(EventCursor& cursor) {
-  if (std::exchange(cursor.canceled, true)) return;
+  if (cursor.canceled) return;
+  cursor.canceled = true;
   feed_->Remove(cursor);
   unlocated_.erase(cursor.id);
   --context_.watches;
@@ -197,8 +236,10 @@ void WatchMultiplexer::Offer(EventCursor& cursor, const etcdserverpb::Event& eve
   const int64_t revision = event.kv().mod_revision();
   const bool deleted = event.type() == etcdserverpb::Event::DELETE;
   if (revision < cursor.next || !cursor.filter.Matches(event.kv().key(), deleted)) return;
+  // The revisions since the last event had nothing for an idle cursor. Skipping them keeps it within the recent events.
   if (cursor.idle()) cursor.next = revision;
   cursor.last = revision;
+  // The poll may have begun before this watch asked for previous values. The cursor must then read from the leader.
   if (cursor.filter.WantsPrevious(revision) && LacksPrevious(event)) cursor.last_incomplete = revision;
   Schedule(cursor);
 }
@@ -213,51 +254,73 @@ void WatchMultiplexer::CancelBelow(int64_t revision, int64_t compact_revision) {
 
 void WatchMultiplexer::Tick(bool leaderless) {
   if (leaderless && require_leader_) return Finish(kNoLeader());
-  if (fetch_ != nullptr && fetch_->memory == nullptr && !leaderless) {
-    if (!delivery_.has_value()) behind_.push_back(fetch_->cursor);
-    fetch_ = nullptr;
-    feed_->Notify(*this);
-  }
-  if (++seconds_ % kProgressSeconds != 0) return;
+  if (!leaderless) RetryFailedFetch();
+  ++seconds_;
+  if (seconds_ % kProgressSeconds == 0) ScheduleProgressNotifications();
+}
+
+void WatchMultiplexer::RetryFailedFetch() {
+  if (fetch_ == nullptr || fetch_->memory != nullptr) return;
+  // If the fetch was to rebuild a delivery, Deliver begins the next one.
+  if (!delivery_.has_value()) behind_.push_back(fetch_->cursor);
+  fetch_ = nullptr;
+  feed_->Notify(*this);
+}
+
+// A watch with `progress_notify` gets a notification after each whole period in which it was sent no event.
+void WatchMultiplexer::ScheduleProgressNotifications() {
   for (const auto& [id, cursor] : cursors_) {
-    if (!cursor->request.progress_notify() || !std::exchange(cursor->quiet, true)) continue;
+    if (!cursor->request.progress_notify()) continue;
+    const bool was_quiet = cursor->quiet;
+    cursor->quiet = true;
+    if (!was_quiet) continue;
     cursor->progress_due = true;
     Schedule(*cursor);
   }
 }
 
 void WatchMultiplexer::Schedule(EventCursor& cursor) {
-  if (std::exchange(cursor.queued, true)) return;
+  if (cursor.queued) return;
+  cursor.queued = true;
   unlocated_.erase(cursor.id);
   ready_.push_back(cursors_.at(cursor.id));
   feed_->Notify(*this);
 }
 
 void WatchMultiplexer::Pump() {
-  if (blocked_ || stopped_ || (delivery_.has_value() && !Deliver())) return;
+  if (blocked_ || stopped_) return;
+  // A delivery may have stopped in the middle of a response, so nothing else can be sent until it is complete.
+  if (delivery_.has_value() && !Deliver()) return;
+
   output_.BeginRound();
   ready_.splice(ready_.end(), ahead_);
-  while (output_.Reserve(0) && Step()) {
+  while (output_.Reserve(/*event_bytes=*/0)) {
+    if (!Step()) break;
   }
+  const bool must_be_read = output_.EndRound();
   // The cursors that are left need the room of what was sent.
-  if (output_.EndRound() || !ready_.empty()) return PumpWhenRead();
+  if (must_be_read || !ready_.empty()) return PumpWhenRead();
   FetchNext();
+  // These wait for the feed to advance, and it pumps only the streams that have asked for it.
   if (!requests_.empty() || !ahead_.empty()) feed_->Notify(*this);
 }
 
 void WatchMultiplexer::PumpWhenRead() {
-  if (std::exchange(blocked_, true)) return;
+  if (blocked_) return;
+  blocked_ = true;
   output_.sink().WhenRead(context_.strand->Bind(weak_from_this(), [this] {
     blocked_ = false;
     output_.OnRead();
-    // Here too, or a busy cursor would keep the others from catching up.
+    // Pump starts a fetch only when no cursor is ready. Without this call, a busy cursor would keep the others from
+    // catching up.
     FetchNext();
     Pump();
   }));
 }
 
 bool WatchMultiplexer::Step() {
-  if (progress_requests_ > 0 && ready_.empty() && behind_.empty() && unlocated_.empty() && fetch_ == nullptr) {
+  // A progress response promises that no event up to its revision will follow, so it waits for all watches.
+  if (progress_requests_ > 0 && AllCaughtUp()) {
     SendProgress();
   } else if (!requests_.empty() && feed_->IsConfirmed(requests_.front().ticket)) {
     Answer(requests_.front());
@@ -270,43 +333,68 @@ bool WatchMultiplexer::Step() {
   return true;
 }
 
+// The cursors in `ahead_` lack only a revision that the feed has not completed.
+bool WatchMultiplexer::AllCaughtUp() const {
+  return ready_.empty() && behind_.empty() && unlocated_.empty() && fetch_ == nullptr;
+}
+
 bool WatchMultiplexer::Serve(const Cursor& cursor) {
   if (cursor->canceled) return true;
+  if (Invariants::enabled()) {
+    CHECK(cursor->queued) << "otherwise Schedule would queue the cursor twice";
+    CHECK(!delivery_.has_value()) << "nothing else is sent during a delivery";
+  }
   if (cursor->compact_revision != 0) {
-    // As in etcd, this header has no revision, and the ID stays taken until the client cancels it.
-    etcdserverpb::WatchResponse response = Response(cursor->id, 0);
-    response.set_canceled(true);
-    response.set_compact_revision(cursor->compact_revision);
-    output_.Send(std::move(response));
-    Retire(*cursor);
+    CancelAsCompacted(*cursor);
   } else if (cursor->idle()) {
     cursor->queued = false;
-    if (std::exchange(cursor->progress_due, false) && cursor->request.start_revision() <= feed_->revision()) {
-      output_.Send(Response(cursor->id, feed_->revision()));
-    }
+    SendProgressIfDue(*cursor);
   } else if (cursor->next > feed_->revision()) {
+    // The events of a revision are sent together, so the cursor waits until the feed has the rest.
     ahead_.push_back(cursor);
   } else if (!feed_->HasEventsOf(*cursor)) {
     CatchUp(cursor);
   } else if (SendRecent(*cursor)) {
+    // The other cursors get a turn before this one continues, or is found to be idle.
     ready_.push_back(cursor);
   } else if (output_.has_unread()) {
+    // The revision does not fit now, but may once the client has read what was sent.
     return false;
   } else {
+    // This client has nothing left to read, so others hold the memory, perhaps for ever. A fetch can wait for memory.
     behind_.push_back(cursor);
   }
   return true;
+}
+
+// As in etcd, this header has no revision, and the ID stays taken until the client cancels it.
+void WatchMultiplexer::CancelAsCompacted(EventCursor& cursor) {
+  etcdserverpb::WatchResponse response = Response(cursor.id, /*revision=*/0);
+  response.set_canceled(true);
+  response.set_compact_revision(cursor.compact_revision);
+  output_.Send(std::move(response));
+  Retire(cursor);
+}
+
+void WatchMultiplexer::SendProgressIfDue(EventCursor& cursor) {
+  if (!cursor.progress_due) return;
+  cursor.progress_due = false;
+  // Clients resume from the header, so it must not take a watch back to before a start revision in the future.
+  if (cursor.request.start_revision() <= feed_->revision()) output_.Send(Response(cursor.id, feed_->revision()));
 }
 
 void WatchMultiplexer::CatchUp(const Cursor& cursor) {
   EventBacklog& backlog = cursor->backlog;
   backlog.DropBelow(cursor->next);
   if (backlog.first_revision() > cursor->next) {
+    // The scan has found nothing up to there. Skipping ahead may bring the cursor within the feed's recent events.
     cursor->next = backlog.first_revision();
     ready_.push_back(cursor);
   } else if (backlog.end().revision > cursor->next) {
+    // The scan has covered the whole next revision, which may have events for this watch.
     behind_.push_back(cursor);
   } else {
+    // It is not known where the next events are. A shared scan finds out, so that not every watch reads all history.
     cursor->queued = false;
     unlocated_.insert(cursor->id);
     feed_->Locate(cursor);
@@ -315,6 +403,7 @@ void WatchMultiplexer::CatchUp(const Cursor& cursor) {
 
 bool WatchMultiplexer::SendRecent(EventCursor& cursor) {
   const int64_t through = std::min(cursor.last, feed_->revision());
+  // If there is no memory for a full response, a small one may still fit into the bytes that need no reservation.
   for (const size_t max_bytes : {WatchOutput::kRoundBytes, WatchOutput::kUnreservedBytes}) {
     const EventWindow::Selection selection = feed_->recent().Select(cursor.filter, cursor.next, through, max_bytes);
     if (!output_.Reserve(selection.bytes)) continue;
@@ -335,6 +424,8 @@ void WatchMultiplexer::MoveCursor(EventCursor& cursor, int64_t next, size_t even
   context_.events_sent += events_sent;
 }
 
+// One response speaks for all watches of the stream. The request goes unanswered if there is no watch, or if one starts
+// in the future, for the reason given in SendProgressIfDue.
 void WatchMultiplexer::SendProgress() {
   --progress_requests_;
   bool watching = false;
@@ -361,22 +452,34 @@ void WatchMultiplexer::FetchNext() {
 }
 
 void WatchMultiplexer::BeginFetch(const Cursor& cursor) {
-  fetch_ = std::make_shared<Fetch>(
-      Fetch{cursor, std::make_unique<ReplyMemory>(context_.fetches), EventWindow(cursor->next)});
+  if (Invariants::enabled()) {
+    CHECK(fetch_ == nullptr) << "the cursor of a replaced fetch would never be served again";
+    CHECK(!delivery_.has_value() || cursor == run_.cursor) << "a fetch during a delivery rebuilds that delivery";
+  }
+  fetch_ = std::make_shared<Fetch>(Fetch{.cursor = cursor,
+                                         .memory = std::make_unique<ReplyMemory>(context_.fetches),
+                                         .events = EventWindow(cursor->next)});
   ReserveForFetch();
 }
 
-// It needs no deadline: the holders' reads have one, and their deliveries are preempted.
+// The wait needs no deadline: those who hold the memory have one for their reads, and their deliveries are preempted.
 void WatchMultiplexer::ReserveForFetch() {
   fetch_->memory->Resize(fetch_->events.bytes() + kFetchBytes, context_.node.executor(), Instant::Never())
-      .Then(context_.strand->Bind(
-          fetch_, [this](const absl::Status& reserved) { reserved.ok() ? FetchPage() : Finish(kNoLeader()); }));
+      .Then(context_.strand->Bind(fetch_, [this](const absl::Status& reserved) {
+        if (!reserved.ok()) return Finish(kNoLeader());
+        FetchPage();
+      }));
 }
 
 void WatchMultiplexer::FetchPage() {
   const EventCursor& cursor = *fetch_->cursor;
   const int64_t through = delivery_.has_value() ? run_.through : cursor.backlog.end().revision - 1;
-  if (cursor.ended() || feed_->HasEventsOf(cursor) || through < cursor.next) return EndFetch();
+  // If the feed has the events, the fetch was only for the memory.
+  if (cursor.ended() || feed_->HasEventsOf(cursor)) return EndFetch();
+  // No events have been located, as when the feed dropped them during the wait. An empty run makes the cursor ready
+  // again, and CatchUp then locates them.
+  if (through < cursor.next) return EndFetch();
+
   EtcdEventQuery query;
   cursor.backlog.Narrow(query, through);
   *query.mutable_from() = fetch_->events.end().ToProto();
@@ -393,16 +496,20 @@ void WatchMultiplexer::FetchPage() {
 void WatchMultiplexer::OnFetched(const absl::StatusOr<EtcdEventPage>& page) {
   EventCursor& cursor = *fetch_->cursor;
   if (!page.ok()) {
-    *fetch_ = {fetch_->cursor, nullptr, EventWindow(cursor.next)};
+    // The fetch stays until Tick retries it, but must not keep memory from other streams meanwhile.
+    *fetch_ = {.cursor = fetch_->cursor, .memory = nullptr, .events = EventWindow(cursor.next)};
     return;
   }
   context_.events_scanned += page->scanned();
   fetch_->events.Append(*page, cursor.filter);
+  // A new run needs one whole revision. A rebuild needs all revisions of its run, to give the same responses.
+  const int64_t needed_through = delivery_.has_value() ? run_.through : cursor.next;
   if (page->compacted()) {
     cursor.compact_revision = page->head().compacted();
-  } else if (fetch_->events.last() < (delivery_.has_value() ? run_.through : cursor.next)) {
+  } else if (fetch_->events.last() < needed_through) {
     if (fetch_->events.bytes() <= context_.node.max_reply_bytes()) return ReserveForFetch();
-    // This makes clients list again. After any other error they would retry the same revision forever.
+    // The revision exceeds the reply limit. Reporting a compaction makes clients list again. After any other error they
+    // would retry the same revision forever.
     cursor.compact_revision = cursor.next + 1;
   }
   EndFetch();
@@ -415,17 +522,25 @@ void WatchMultiplexer::EndFetch() {
   const EventWindow& events = recent ? feed_->recent() : fetch->events;
   const bool rebuilds = delivery_.has_value();
   if (!rebuilds) {
-    // Never beyond the feed, whose revision a later progress notification names.
+    // The run never goes beyond the feed, or a later progress notification would name a revision below its events.
     int64_t through = std::min(events.last(), feed_->revision());
+    // The feed may have much more than one response holds, and the other cursors wait during the whole run.
     if (recent) through = events.Select(cursor.filter, cursor.next, through, WatchOutput::kRoundBytes).next - 1;
-    run_ = {fetch->cursor, Response(cursor.id, 0), through};
+    run_ = {.cursor = fetch->cursor, .response = Response(cursor.id, /*revision=*/0), .through = through};
     delivery_.emplace(context_, output_.sink());
   }
-  // A rebuild differs if the events were compacted in the meantime.
+  // A rebuild differs if the events were compacted in the meantime. The client may have half of a response, which
+  // cannot be completed then, so the stream must end.
   if (!delivery_->Load(SerializeRun(events), std::move(fetch->memory))) return Finish(kWatcherStalled());
-  rebuilds ? Pump() : PumpWhenRead();
+  // A delivery sends only when the client has read all. That was so before the rebuild, and nothing was sent since.
+  if (rebuilds) {
+    Pump();
+  } else {
+    PumpWhenRead();
+  }
 }
 
+// Returns the responses of `run_`, and shortens the run to what they cover.
 std::vector<std::string> WatchMultiplexer::SerializeRun(const EventWindow& events) {
   EventCursor& cursor = *run_.cursor;
   std::vector<std::string> messages;
@@ -434,6 +549,7 @@ std::vector<std::string> WatchMultiplexer::SerializeRun(const EventWindow& event
   while (next <= run_.through && !cursor.ended()) {
     const EventWindow::Selection selection = events.Select(cursor.filter, next, run_.through, WatchOutput::kRoundBytes);
     if (selection.bytes > context_.node.max_reply_bytes()) {
+      // A revision above the reply limit cancels the watch, as in OnFetched. The revisions before it are sent first.
       if (messages.empty()) cursor.compact_revision = selection.last_event + 1;
       break;
     }
@@ -448,10 +564,17 @@ std::vector<std::string> WatchMultiplexer::SerializeRun(const EventWindow& event
 }
 
 bool WatchMultiplexer::Deliver() {
-  const WatchDelivery::Outcome outcome = delivery_->SendNext();
-  if (outcome == WatchDelivery::Outcome::kSent) PumpWhenRead();
-  if (outcome == WatchDelivery::Outcome::kNeedsLoad && fetch_ == nullptr) BeginFetch(run_.cursor);
-  if (outcome != WatchDelivery::Outcome::kComplete) return false;
+  switch (delivery_->SendNext()) {
+    case WatchDelivery::Outcome::kSent:
+      PumpWhenRead();
+      return false;
+    case WatchDelivery::Outcome::kNeedsLoad:
+      // The delivery was preempted, and its responses must be rebuilt.
+      if (fetch_ == nullptr) BeginFetch(run_.cursor);
+      return false;
+    case WatchDelivery::Outcome::kComplete:
+      break;
+  }
   delivery_.reset();
   MoveCursor(*run_.cursor, run_.through + 1, run_.events);
   ready_.push_back(std::move(run_.cursor));

@@ -1,5 +1,7 @@
 #include "kvstore/recovery/recovery_plan.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -20,17 +22,25 @@
 namespace troupe::recovery {
 namespace {
 
+// A replica's ID holds a node number and an epoch. Each may have used half of its range, which leaves room for the gaps
+// that a recovery adds.
 constexpr uint64_t kMaxEpoch = uint64_t{1} << (kCopyBits - 1);
 constexpr uint32_t kMaxNodeNumber = uint32_t{1} << (63 - kCopyBits);
 
+// Cluster IDs and node IDs are hexadecimal. A cluster ID is a nonce, a counter of recoveries, and a fixed second half.
+constexpr size_t kHexIdDigits = 32;
+constexpr size_t kIdNonceDigits = 8;
+constexpr size_t kIdCounterDigits = 8;
+
+// An intact replica with a log, from which its shard could continue.
 struct SourceCandidate {
-  const RecoveryReport::Replica* replica = nullptr;
+  const RecoveryReport::Replica* replica = nullptr;  // points into its report
   uint32_t node = 0;
-  bool stale = false;
+  bool stale = false;  // it was joining or leaving its group, and may be far behind
 };
 
 bool IsHexId(const std::string& id) {
-  return id.size() == 32 && id.find_first_not_of("0123456789abcdef") == std::string::npos;
+  return id.size() == kHexIdDigits && id.find_first_not_of("0123456789abcdef") == std::string::npos;
 }
 
 bool IsPrintable(const std::string& text) {
@@ -44,7 +54,9 @@ bool IsWellFormedState(const RecoveryReport::State& state) {
          state.first_slot() <= state.last_slot() && state.last_slot() <= UINT16_MAX;
 }
 
+// Reports are files that a user may have edited. The planning relies on these bounds, for example to add its gaps.
 bool IsWellFormed(const RecoveryReport& report) {
+  // A node reports replicas if it has its log, and states if it does not.
   if (HasLostLog(report) ? !report.replicas().empty() : !report.states().empty()) return false;
   if (!std::ranges::all_of(report.states(), IsWellFormedState)) return false;
   std::set<uint32_t> shards;
@@ -82,7 +94,8 @@ absl::Status CheckReports(const std::vector<RecoveryReport>& reports) {
   return absl::OkStatus();
 }
 
-// The empty map if none was saved. A node fetches a damaged one again, so that counts as none.
+// Returns the empty map, of epoch 0, if none was saved. A damaged map is not an error, since a running node would only
+// fetch it again.
 ClusterMap NewestMap(const std::vector<RecoveryReport>& reports) {
   ClusterMap newest;
   for (const RecoveryReport& report : reports) {
@@ -92,7 +105,7 @@ ClusterMap NewestMap(const std::vector<RecoveryReport>& reports) {
   return newest;
 }
 
-// Until a map is saved, the bootstrap node has a replica of every shard.
+// Until a map is saved, the bootstrap node has a replica of every shard, and one of the map group.
 uint32_t CountShardsWithoutMap(const std::vector<RecoveryReport>& reports, uint32_t default_shards) {
   for (const RecoveryReport& report : reports) {
     if (report.replicas_size() > 1 && NodeNumberOf(report.replicas(0)) == kFounder) {
@@ -111,7 +124,8 @@ std::vector<uint32_t> ShardsNamedIn(const RecoveryReport& report) {
   return shards;
 }
 
-// The map lags behind a split. Any replica of a child proves that, even an empty, damaged or erased one.
+// Returns the shards of the new cluster. The saved map may lag behind a split. Any replica of a child proves the split,
+// even an empty, damaged or erased one.
 absl::StatusOr<ShardMap> ProvenShards(const std::vector<RecoveryReport>& reports, const ClusterMap& old,
                                       uint32_t default_shards) {
   const uint32_t unsaved = CountShardsWithoutMap(reports, default_shards);
@@ -131,43 +145,54 @@ absl::StatusOr<ShardMap> ProvenShards(const std::vector<RecoveryReport>& reports
   return *shards;
 }
 
+// Adds the node to the new map, and raises the map's version and counters to what the node has seen. The node's number
+// stays 0 if neither the old map nor a replica tells it.
+void AddSurvivorToMap(const RecoveryReport& report, const ClusterMap& old, ClusterMap& map) {
+  // A directory's format is raised before anything of that version is written to it. The saved map may lag behind.
+  map.version = std::max(map.version, report.format());
+  const ClusterMap::Node* known = old.Find(report.node_id());
+  ClusterMap::Node& node = map.nodes.emplace_back(known == nullptr ? ClusterMap::Node() : *known);
+  node.id = report.node_id();
+  node.name = report.node_name();
+  node.state = ClusterMap::NodeState::kActive;
+  for (const RecoveryReport::Replica& replica : report.replicas()) {
+    node.number = NodeNumberOf(replica);
+    // Replica IDs are made from the epoch. The new epoch must exceed them all, or a new replica could get a used ID.
+    const uint64_t epoch_in_id = replica.id() - MakeReplicaId(node.number, 0).value();
+    map.epoch = std::max(map.epoch, epoch_in_id);
+  }
+  for (const RecoveryReport::State& state : report.states()) map.epoch = std::max(map.epoch, state.target_epoch());
+  map.last_node_number = std::max(map.last_node_number, node.number);
+}
+
 // The new map, without its groups.
 absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& reports, const ClusterMap& old,
                                           ShardMap shards) {
+  // The recovered cluster regains its replicas through replica moves, which need at least kScaleOutVersion.
   ClusterMap map{.epoch = old.epoch,
                  .version = std::max(old.version, kScaleOutVersion),
                  .replication_factor = old.replication_factor,
                  .paused = old.paused,
                  .last_node_number = old.last_node_number,
                  .auto_split = old.auto_split};
+  // Both counts stay 0 in a cluster that has never ordered a split.
   if (old.wanted_shards != 0 || shards.size() > shards.founding()) {
     map.founding_shards = shards.founding();
     map.wanted_shards = std::max(old.wanted_shards, shards.size());
   }
-  for (const RecoveryReport& report : reports) {
-    // A directory's format is raised before anything of that version is written to it. The saved map may lag behind.
-    map.version = std::max(map.version, report.format());
-    const ClusterMap::Node* known = old.Find(report.node_id());
-    ClusterMap::Node& node = map.nodes.emplace_back(known == nullptr ? ClusterMap::Node() : *known);
-    node.id = report.node_id();
-    node.name = report.node_name();
-    node.state = ClusterMap::NodeState::kActive;
-    for (const RecoveryReport::Replica& replica : report.replicas()) {
-      node.number = NodeNumberOf(replica);
-      map.epoch = std::max(map.epoch, replica.id() - MakeReplicaId(node.number, 0).value());
-    }
-    for (const RecoveryReport::State& state : report.states()) map.epoch = std::max(map.epoch, state.target_epoch());
-    map.last_node_number = std::max(map.last_node_number, node.number);
-  }
+  for (const RecoveryReport& report : reports) AddSurvivorToMap(report, old, map);
+
   if (map.epoch > kMaxEpoch || map.last_node_number > kMaxNodeNumber) {
     return absl::InvalidArgumentError(
         "the cluster's counters are too high for a recovery\n  restore a backup into a new cluster");
   }
   map.epoch += kEpochGap;
   map.last_node_number += kNodeNumberGap;
+  // New numbers are given only after the gap, since a lost node may have any number within it.
   for (ClusterMap::Node& node : map.nodes) {
     if (node.number == 0) node.number = ++map.last_node_number;
   }
+
   std::ranges::sort(map.nodes, {}, &ClusterMap::Node::number);
   if (std::ranges::adjacent_find(map.nodes, {}, &ClusterMap::Node::number) != map.nodes.end()) {
     return absl::InvalidArgumentError("two reports have replicas of the same node\n  inspect the directories again");
@@ -183,8 +208,10 @@ absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& rep
 bool IsStale(const RecoveryReport::Replica& replica, const ClusterMap& old) {
   const raft::ReplicaId id(replica.id());
   const ClusterMap::Group* group = old.GroupFor(static_cast<ShardId>(replica.shard()));
+  // A replica that is newer than the map is missing from the target too, although it is not leaving.
   const bool leaving = group != nullptr && old.Knows(id) && std::ranges::count(group->target, id) == 0;
-  return leaving || std::ranges::count(replica.voters(), replica.id()) == 0;
+  const bool votes = std::ranges::count(replica.voters(), replica.id()) > 0;
+  return leaving || !votes;
 }
 
 internal::v1::LineageFile LineageOf(const RecoveryReport& report) {
@@ -193,7 +220,8 @@ internal::v1::LineageFile LineageOf(const RecoveryReport& report) {
   return file;
 }
 
-// As a node decides it when it starts (cluster/membership/lineage.h).
+// Whether a witness has seen a later state of the node than its directory holds. The node may then have forgotten
+// writes that it acknowledged. A node makes the same check when it starts (cluster/membership/lineage.h).
 bool IsRolledBack(const RecoveryReport& report, const std::vector<RecoveryReport>& witnesses) {
   const internal::v1::LineageFile own = LineageOf(report);
   return std::ranges::any_of(witnesses, [&](const RecoveryReport& witness) {
@@ -203,7 +231,10 @@ bool IsRolledBack(const RecoveryReport& report, const std::vector<RecoveryReport
     const internal::v1::LineageMark& seen = peer->second.seen();
     const auto run = std::ranges::find(own.runs(), seen.token(), &internal::v1::LineageMark::token);
     if (run != own.runs().end()) return run->progress() < seen.progress();
-    return seen.generation() >= (own.runs().empty() ? report.generation() + 1 : own.runs(0).generation());
+    // The directory does not know the process that the witness saw. That proves nothing if the process is older than
+    // all that the directory remembers.
+    const uint64_t oldest_checkable = own.runs().empty() ? report.generation() + 1 : own.runs(0).generation();
+    return seen.generation() >= oldest_checkable;
   });
 }
 
@@ -229,9 +260,11 @@ class VoterChooser {
       : map_(map), shards_(shards) {
     for (const RecoveryReport& report : reports) {
       for (const RecoveryReport::Replica& replica : report.replicas()) {
+        // A damaged or empty replica cannot be the source, but its term has been used all the same.
         terms_[replica.shard()] = std::max(terms_[replica.shard()], replica.term());
         if (!replica.damage().empty() || replica.last_index() == 0) continue;
-        candidates_[replica.shard()].push_back({&replica, NodeNumberOf(replica), IsStale(replica, old)});
+        candidates_[replica.shard()].push_back(
+            {.replica = &replica, .node = NodeNumberOf(replica), .stale = IsStale(replica, old)});
       }
       if (HasLostLog(report)) AddStates(report, old);
     }
@@ -239,30 +272,39 @@ class VoterChooser {
 
   Plan::Shard Choose(ShardId shard) {
     Plan::Shard choice = ChooseSource(shard);
+    // A child inherits its parent's term, so the terms of all ancestors count. The nearest ancestor with data stands in
+    // for a shard that has none.
     uint64_t term = std::max(terms_[shard], highest_state_term_);
     for (auto ancestor = shards_.ParentOf(shard); ancestor.has_value(); ancestor = shards_.ParentOf(*ancestor)) {
       term = std::max(term, terms_[*ancestor]);
       if (choice.replica() == 0) choice = ChooseFromAncestor(*ancestor);
     }
     if (choice.replica() == 0) {
+      // The shard starts empty. That does not count as lost if a surviving state shows that it was empty.
       choice.set_outcome(empty_.contains(shard) ? Plan::OUTCOME_STATE_ONLY : Plan::OUTCOME_LOST);
       choice.set_replica(NewReplica().value());
     }
     choice.set_shard(shard);
     choice.set_term(term + kTermGap);
     const uint32_t node = NodeOf(raft::ReplicaId(choice.replica()));
-    choice.set_node_name(map_.Find(node)->name);
+    const ClusterMap::Node* survivor = map_.Find(node);
+    CHECK(survivor != nullptr) << "the voter is on a node of the new map";
+    choice.set_node_name(survivor->name);
     ++load_[node];
     return choice;
   }
 
+  // An ID for an empty replica, on the storage node that has the fewest voters so far.
   raft::ReplicaId NewReplica() {
     const auto cost = [this](const ClusterMap::Node& node) { return std::pair(!node.storage, load_[node.number]); };
-    return MakeReplicaId(std::ranges::min_element(map_.nodes, {}, cost)->number, map_.epoch + 1);
+    return NewReplicaOn(std::ranges::min_element(map_.nodes, {}, cost)->number);
   }
 
  private:
-  // Both leave `replica` at 0 if no data of that shard survives.
+  // The ID of a replica that the new map's own epoch places. ClusterMap::NewReplicaId is for the epoch after it.
+  raft::ReplicaId NewReplicaOn(uint32_t node) const { return MakeReplicaId(node, map_.epoch + 1); }
+
+  // This and ChooseFromAncestor leave `replica` at 0 if no data of that shard survives.
   Plan::Shard ChooseSource(ShardId shard) {
     const SourceCandidate* log = BestLog(shard);
     const MatchedState* state = BestState(shard);
@@ -286,8 +328,8 @@ class VoterChooser {
     choice.set_outcome(Plan::OUTCOME_FROM_ANCESTOR);
     choice.set_ancestor(ancestor);
     choice.clear_unseal();
-    // The node may have an empty replica or a tombstone with the ancestor's ID.
-    choice.set_replica(MakeReplicaId(NodeOf(raft::ReplicaId(choice.replica())), map_.epoch + 1).value());
+    // The node may have an empty replica or a tombstone with the ancestor's ID, so the child gets a new ID.
+    choice.set_replica(NewReplicaOn(NodeOf(raft::ReplicaId(choice.replica()))).value());
     return choice;
   }
 
@@ -298,6 +340,7 @@ class VoterChooser {
     for (const auto& state : report.states()) highest_state_term_ = std::max(highest_state_term_, state.term());
   }
 
+  // Logs are compared as in a Raft election, so that the best one has every entry that a surviving quorum committed.
   const SourceCandidate* BestLog(ShardId shard) {
     const auto rank = [this](const SourceCandidate& each) {
       return std::tuple(each.replica->last_term(), each.replica->last_index(), !each.stale, -load_[each.node]);
@@ -312,28 +355,35 @@ class VoterChooser {
     return states_[shard].empty() ? nullptr : &*std::ranges::max_element(states_[shard], {}, rank);
   }
 
-  const ClusterMap& map_;
+  const ClusterMap& map_;  // the new one
   const ShardMap shards_;
+
+  // What the survivors have, by shard. The constructor collects it.
   std::map<uint32_t, std::vector<SourceCandidate>> candidates_;
-  std::map<ShardId, std::vector<MatchedState>> states_;
-  std::set<ShardId> empty_;
-  std::map<uint32_t, uint64_t> terms_;
-  uint64_t highest_state_term_ = 0;  // counts for all shards, since not every state can be matched
-  std::map<uint32_t, int> load_;
+  std::map<ShardId, std::vector<MatchedState>> states_;  // the usable states of nodes that have lost their logs
+  std::set<ShardId> empty_;                              // the shards that such a node shows to have been empty
+  std::map<uint32_t, uint64_t> terms_;                   // the highest term of any replica, usable or not
+  uint64_t highest_state_term_ = 0;                      // counts for all shards, since not every state can be matched
+
+  std::map<uint32_t, int> load_;  // by node number: how many voters Choose has put there
 };
 
-// A lost log may have held jumps of earlier recoveries that no state had flushed. The node was started after each.
+// Each recovery makes the revisions jump by kRevisionGap. A lost log may have held such jumps that no state had
+// flushed. The node was started after each recovery, so the number of its starts limits the number of jumps.
 uint64_t UnflushedJumps(const std::vector<RecoveryReport>& reports) {
   uint64_t starts = 0;
   for (const RecoveryReport& report : reports) {
     if (HasLostLog(report)) starts = std::max(starts, report.generation());
   }
-  return std::min(starts, kMaxEpoch / kEpochGap) * kRevisionGap;
+  constexpr uint64_t kMaxRecoveries = kMaxEpoch / kEpochGap;
+  return std::min(starts, kMaxRecoveries) * kRevisionGap;
 }
 
 // Damaged and discarded replicas count, too. So do other shards: a restore or recovery has raised all of them alike,
 // which tells where a lost shard, or one whose survivor has missed that, had got to.
 uint64_t HighestRevision(const std::vector<RecoveryReport>& reports, const ClusterMap& map) {
+  // Each recovery has added kEpochGap to the epoch, including this one.
+  CHECK_GE(map.epoch, kEpochGap);
   const uint64_t earlier_recoveries = map.epoch / kEpochGap - 1;
   uint64_t highest = std::max<uint64_t>(1, earlier_recoveries * kRevisionGap);
   for (const RecoveryReport& report : reports) {
@@ -364,13 +414,32 @@ std::vector<std::string> AddressesOfSurvivors(const std::vector<RecoveryReport>&
 
 // Gossip recognizes a successor by the raised counter and the unchanged second half (cluster/swim/join.cc).
 std::string SuccessorId(const std::string& id, uint32_t nonce) {
-  const auto counter = static_cast<uint32_t>(std::stoul(id.substr(8, 8), nullptr, 16) + 1);
-  return absl::StrFormat("%08x%08x%s", nonce, counter, id.substr(16));
+  const std::string old_counter = id.substr(kIdNonceDigits, kIdCounterDigits);
+  const auto counter = static_cast<uint32_t>(std::stoul(old_counter, nullptr, /*base=*/16) + 1);
+  return absl::StrFormat("%08x%08x%s", nonce, counter, id.substr(kIdNonceDigits + kIdCounterDigits));
+}
+
+// Adds each shard's voter to the plan, and all groups to the new map. The plan must have its `rolled_back_nodes`.
+void ChooseVoters(const std::vector<RecoveryReport>& reports, const ClusterMap& old, const ShardMap& shards,
+                  ClusterMap& map, Plan& plan) {
+  VoterChooser chooser(reports, old, map, shards);
+  for (const ShardId shard : shards.shards()) {
+    Plan::Shard choice = chooser.Choose(shard);
+    // A quorum with a member that has forgotten writes proves nothing.
+    if (choice.outcome() == Plan::OUTCOME_COMPLETE && !plan.rolled_back_nodes().empty()) {
+      choice.set_outcome(Plan::OUTCOME_MAY_LACK_WRITES);
+    }
+    map.groups[shard] = GroupOf(raft::ReplicaId(choice.replica()), map.epoch);
+    *plan.add_shards() = std::move(choice);
+  }
+  // The map group holds nothing but the map, so it is always reinitialized.
+  map.groups[kMapShard] = GroupOf(chooser.NewReplica(), map.epoch);
 }
 
 }  // namespace
 
 absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const PlanOptions& options) {
+  // The plan must not depend on the order in which the user names the reports.
   std::ranges::sort(reports, {}, [](const RecoveryReport& report) { return report.node_name(); });
   if (absl::Status valid = CheckReports(reports); !valid.ok()) return valid;
   const ClusterMap old = NewestMap(reports);
@@ -388,33 +457,25 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
   for (const RecoveryReport& report : reports) {
     if (IsRolledBack(report, reports)) plan.add_rolled_back_nodes(report.node_name());
   }
-  VoterChooser chooser(reports, old, *map, *shards);
-  for (const ShardId shard : shards->shards()) {
-    Plan::Shard& choice = *plan.add_shards() = chooser.Choose(shard);
-    // A quorum with a member that has forgotten writes proves nothing.
-    if (choice.outcome() == Plan::OUTCOME_COMPLETE && !plan.rolled_back_nodes().empty()) {
-      choice.set_outcome(Plan::OUTCOME_MAY_LACK_WRITES);
-    }
-    map->groups[shard] = GroupOf(raft::ReplicaId(choice.replica()), map->epoch);
-  }
-  // The map group holds nothing but the map, so it always starts anew.
-  map->groups[kMapShard] = GroupOf(chooser.NewReplica(), map->epoch);
+  ChooseVoters(reports, old, *shards, *map, plan);
   plan.set_saved_map(EncodeSavedMap(*map));
   plan.set_highest_revision(HighestRevision(reports, *map));
-  plan.set_default_shards(options.default_shards);
-  plan.set_nonce(options.nonce);
   plan.set_new_cluster_id(SuccessorId(reports.front().cluster_id(), options.nonce));
   for (const std::string& address : AddressesOfSurvivors(reports)) plan.add_peers(address);
   for (const ClusterMap::Node& node : old.nodes) {
     if (map->Find(node.id) == nullptr && !old.IsRemoved(node)) plan.add_fenced_nodes(node.name);
   }
+
+  // The plan carries its inputs, so that CheckPlan can compute it again.
+  plan.set_default_shards(options.default_shards);
+  plan.set_nonce(options.nonce);
   for (const RecoveryReport& report : reports) *plan.add_reports() = report;
   return plan;
 }
 
 absl::Status CheckPlan(const Plan& plan) {
-  const absl::StatusOr<Plan> expected =
-      PlanRecovery({plan.reports().begin(), plan.reports().end()}, {plan.default_shards(), plan.nonce()});
+  const absl::StatusOr<Plan> expected = PlanRecovery({plan.reports().begin(), plan.reports().end()},
+                                                     {.default_shards = plan.default_shards(), .nonce = plan.nonce()});
   if (expected.ok() && expected->SerializeAsString() == plan.SerializeAsString()) return absl::OkStatus();
   return absl::InvalidArgumentError(
       "the plan is incomplete, was edited, or was made by another release\n  use the unchanged output of: troupe-node "

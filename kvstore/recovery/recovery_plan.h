@@ -41,7 +41,7 @@ struct PlanOptions {
   uint32_t nonce = 0;           // random, for the new cluster ID
 };
 
-// Shards without a usable replica are no error: the plan recreates them, and the caller must ask for consent.
+// Shards without a usable replica are not an error: the plan recreates them, and the caller must ask for consent.
 //   kInvalidArgument: the reports are malformed, or not those of distinct nodes of one cluster.
 //   kFailedPrecondition: neither a log nor the cluster map survives.
 absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const PlanOptions& options);
@@ -49,6 +49,7 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
 // Checks that a plan from a file is one that PlanRecovery makes.
 absl::Status CheckPlan(const Plan& plan);
 
+// Whether some shard is recreated empty, comes from a state without a log, or is made from an ancestor, respectively.
 bool LosesShards(const Plan& plan);
 bool UsesStatesWithoutLogs(const Plan& plan);
 bool UsesAncestors(const Plan& plan);

@@ -54,7 +54,7 @@ class Lineage {
   using Effects = LineageEffects;
   using Stamp = internal::v1::LineageStamp;
 
-  // Tick is called once a second, so this lasts 3 s.
+  // Tick is called once a second, so saves are usually 3 s apart.
   static constexpr Duration kSaveInterval = absl::Milliseconds(2500);
 
   // `swim` must outlive this object. `saved` is ignored if it is another node's or another cluster's.
@@ -81,7 +81,7 @@ class Lineage {
 
   // The check between this process and one process of a peer. It starts over when another process has the address.
   struct Session {
-    // Releases up to 0.3 send none.
+    // Releases up to 0.3 send no stamps.
     bool sends_stamps() const { return process.token() != 0; }
 
     swim::Node node;

@@ -51,6 +51,7 @@ absl::Status ShardStateMachine::Open(StateId state, const AppliedPoint& applied,
   return absl::OkStatus();
 }
 
+// Leases sort after all times in the expiry index, so no key has a TTL if the first entry is a lease.
 void ShardStateMachine::SetEarliestExpiry(uint64_t at) { may_have_ttls_ = IsTtl(at); }
 
 absl::Status ShardStateMachine::BeginInstall(const FetchedState& snapshot) {
@@ -152,7 +153,7 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
   if (absl::Status decoded = DecodeEntries(next, leader); !decoded.ok()) return decoded;
   PutBackUndecodedEntries(next);
   // A closed batch is not deferred: checksums open their view only once, so the store must not refuse it. Nor is a
-  // membership change: after damage, the store reads the stored members to decide whether it can be replaced.
+  // membership change: a damaged store reads the stored voters to tell whether it has a shard's only replica.
   next.batch.change.deferrable = leader && !next.closed && AreAllCommandEntries(next.batch.entries);
   // The state may end in the middle of the first entry (CutPart). Empty outcomes for the requests that are in the
   // state already keep Evaluate from applying them, and the entry's operations, a second time.

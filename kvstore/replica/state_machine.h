@@ -133,6 +133,7 @@ class ShardStateMachine {
   // These return nothing if more must be read first. They are then called again, with the same request.
   using Answer = std::optional<std::vector<WriteOutcome>>;
   Answer AnswerRequest(WriteKeys& request, AnsweredRequests::Entry entry);
+  // `others_hold` says whether the comparisons in a transaction's other shards hold.
   Answer EvaluateRequest(const WriteKeys& request, bool others_hold = true);
   // Whether the request only sets keys that nothing else in the batch looks at. Overwrite then moves its values.
   bool MayOverwrite(const WriteKeys& request) const;

@@ -1,5 +1,6 @@
 // All watchers and feeds of a node, as a state machine without threads, clock or I/O. Inputs only change its state;
-// Flush then starts the reads and sends the messages, so whatever arrives together is handled together.
+// Flush then starts the reads and sends the messages, so whatever arrives together is handled together. A message is
+// sent earlier only if a watcher's queue or the node's budget is full.
 //
 // Each shard has one feed, which polls for changes on behalf of all watchers (shard_feed.h). A watcher is live in a
 // shard while the feed's pages are put into its queue (FanOut). If it starts in the past, or its queue or the node's
@@ -101,7 +102,7 @@ class WatchHub {
   // queues of stalled watchers back.
   bool OverBudget() const { return queued_bytes_ > limits_.queued_bytes; }
   bool MemoryIsShort() const { return queued_bytes_ > limits_.queued_bytes / 2; }
-  // Lists the watcher for Flush if it has something to send or to read.
+  // Lists the watcher for Flush if it has something to send or to read. One that cannot send does not read either.
   void Schedule(WatchSubscriber& watcher, Instant now);
   // The first shard that has kept the watcher waiting for too long. `silent` lists the candidates among the feeds.
   static std::optional<ShardId> OverdueShard(const WatchSubscriber& watcher, const std::vector<ShardId>& silent,

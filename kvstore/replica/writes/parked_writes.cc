@@ -42,6 +42,7 @@ void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now
 }
 
 ParkedWrites::Entry ParkedWrites::MakeWaiter(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now) {
+  // The clock counts milliseconds. Rounding up makes the waiter younger than the transactions that began in this one.
   TxnAge age = request.HasAge() ? request.part->age : TxnAge{TxnAge::MicrosAt(host_.clock->Now(now) + 1)};
   const Duration timeout = reply.deadline() == Instant::Never() ? kMaxTimeout : reply.deadline() - now;
   // A waiter gives up before its deadline, so that its caller learns the outcome instead of timing out.

@@ -162,7 +162,7 @@ std::vector<ProposalQueue::Waiting>::iterator ProposalQueue::PositionFor(Precede
 // A full queue must still admit the writes that others wait for. Otherwise a flood of sets would let leases expire, and
 // keep transactions from releasing their locks. So each kind of write may fill the queue further than the one below.
 size_t ProposalQueue::LimitMultipleFor(const WriteKeys& write, Precedence precedence) {
-  // A Commit, Finish or Release has no writes of its own.
+  // A Commit, Finish or Release has no writes of its own. The resolver ends an attempt by writing a fence, a kTxn row.
   const bool ends_transaction = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
   if (ends_transaction) return kUnlockingLimitMultiple;
   if (precedence == Precedence::kUrgent) return kUrgentLimitMultiple;
@@ -348,7 +348,8 @@ bool ProposalQueue::DelaysRenewals(Instant now) const {
   return std::ranges::any_of(waiting_, [now](const Waiting& waiting) {
     if (waiting.precedence != Precedence::kUrgent || waiting.held_since == Instant::Never()) return false;
     if (now - waiting.held_since < kHarmlessRenewalDelay && !IsNearDeadline(waiting.reply, now)) return false;
-    // A keyspace's commit of only its head does not count: it may be the fence that an earlier report has caused.
+    // A keyspace's owner answers a reported delay with a fence, which may write only the head. Such a commit does not
+    // count, or each report could cause the next.
     const std::vector<WriteKey>& writes = waiting.write.writes;
     return RenewsLeases(waiting.write) || (writes.size() > 1 && writes.front().kind == SystemKind::kEtcd);
   });

@@ -102,8 +102,8 @@ class ProposalQueue {
   // What a request adds to its entry.
   struct Cost {
     size_t bytes = 0;         // RequestBytes
-    size_t loaded_bytes = 0;  // the most of stored values that each replica loads to evaluate it
-    size_t result_bytes = 0;  // the most that its reads return
+    size_t loaded_bytes = 0;  // an upper bound on the stored values that each replica loads to evaluate it
+    size_t result_bytes = 0;  // an upper bound on what its reads return
     bool alone = false;       // whether it needs an entry of its own
   };
   struct Proposal {

@@ -12,6 +12,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/service/attempt_counter.h"
 #include "kvstore/service/replan.h"
 #include "kvstore/service/shard_span.h"
 #include "kvstore/service/shard_steps.h"
@@ -80,27 +81,22 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
 
   // Begins the next try, if `last` was the last one. `refusal` is the answer of the last node in `tried`.
   void TryAfter(int last, Routes::Tried tried = {}, const absl::Status& refusal = absl::OkStatus()) {
-    if (answered_ || last == kGivenUp) return;
-    ++unanswered_;  // before the try counts, so that GiveUp cannot miss it
-    if (!tries_.compare_exchange_strong(last, last + 1)) {
-      --unanswered_;
-      return;
-    }
+    if (answered_ || !attempts_.BeginAfter(last)) return;
     const int number = last + 1;
     const Instant sent = router_.executor().Now();
     const Duration left = deadline_ - sent;
     if (left <= absl::ZeroDuration()) {
-      --unanswered_;
+      attempts_.EndWithoutEffect();
       return Answer(absl::DeadlineExceededError(MaybeDone() ? "no answer in time; the outcome is not known"
                                                             : "the time was up; nothing was done"));
     }
     if (router_.routes_.HasSplit(shard_)) {
-      --unanswered_;
+      attempts_.EndWithoutEffect();
       return EndWithSplit();
     }
     absl::StatusOr<Routes::Target> target = router_.routes_.Find(shard_, tried);
     if (!target.ok()) {
-      --unanswered_;
+      attempts_.EndWithoutEffect();
       return TryLater(number, refusal.ok() ? target.status() : refusal);
     }
     asked_ = target->replica.value();
@@ -122,13 +118,11 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   void TryNewLeader() override {
     waits_for_leader_ = false;
     if (is_away_ || AtMostOnce()) return FollowLeader();
-    TryAfter(tries_);
+    TryAfter(attempts_.latest());
   }
 
  private:
-  static constexpr int kGivenUp = -1;  // for `tries_`
-
-  bool MaybeDone() const { return unanswered_ > 0 || maybe_done_; }
+  bool MaybeDone() const { return attempts_.MayHaveTakenEffect(); }
 
   // Such a request has one try at a time, and the next only after a refusal.
   bool AtMostOnce() const {
@@ -144,7 +138,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   void FollowLeader() {
     if (answered_) return;
     WaitForNewLeader();
-    const int last = tries_;
+    const int last = attempts_.latest();
     if (is_away_ && router_.routes_.HasSplit(shard_)) return AtMostOnce() ? AbandonSoon(last) : TryAfter(last);
     const auto [leader, term] = router_.routes_.LeaderWithTerm(shard_);
     if (!is_away_ || leader == raft::kNobody || asked_ == leader.value()) return;
@@ -156,7 +150,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   void AbandonSoon(int number) {
     Executor& executor = router_.executor();
     (void)executor.RunAt(executor.Now() + kPatience, [self = this->shared_from_this(), number] {
-      if (self->tries_ == number && self->is_away_)
+      if (self->attempts_.latest() == number && self->is_away_)
         self->Answer(absl::UnknownError("the shard's former leader does not answer; the outcome is not known"));
     });
   }
@@ -177,8 +171,11 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     const bool refused = absl::IsUnavailable(status), late = absl::IsDeadlineExceeded(status);
     const bool writes = std::is_same_v<M, WriteKeys> || AtMostOnce();
     const bool unknown = late || absl::IsUnknown(status) || (writes && AnswerWasLost(status));
-    if (unknown) maybe_done_ = true;
-    --unanswered_;
+    if (unknown) {
+      attempts_.EndWithUnknownOutcome();
+    } else {
+      attempts_.EndWithoutEffect();
+    }
     if (refused && IsSplitOf(status, shard_)) {
       router_.routes_.LearnSplit(shard_);
       return EndWithSplit();
@@ -189,7 +186,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
       router_.routes_.Refused(shard_, target);  // the next try, or the next request, may find another leader
     }
     if (unknown && AtMostOnce()) return Answer(late ? status : absl::UnknownError(status.message()));
-    if (number != tries_) return;
+    if (number != attempts_.latest()) return;
     is_away_ = false;
     // A shard that has too much to do tells so of this try alone. An earlier one may have done the write, and then the
     // next one gets its answer.
@@ -199,7 +196,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
         (hurried || (std::is_same_v<M, WriteKeys> && MaybeDone())) && absl::IsResourceExhausted(status);
     if (!refused && !unknown && !refused_again) {
       // A try that another thread begins just now could still carry out the write.
-      if (tries_.compare_exchange_strong(number, kGivenUp)) Answer(std::move(outcome));
+      if (attempts_.CloseAfter(number)) Answer(std::move(outcome));
       return;
     }
     if (refused_again || router_.executor().Now() >= last_redirect_) return TryLater(number, status);
@@ -220,7 +217,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   }
 
   void GiveUp(int last, const absl::Status& why) {
-    if (!tries_.compare_exchange_strong(last, kGivenUp)) return;  // a later try decides
+    if (!attempts_.CloseAfter(last)) return;  // a later try decides
     if (std::is_same_v<M, WriteKeys> && MaybeDone()) {
       Answer(absl::IsUnknown(why) ? why : absl::DeadlineExceededError("no answer in time; the outcome is not known"));
     } else {
@@ -263,11 +260,9 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   Reply<Result> reply_;          // for whoever sets answered_
   const std::shared_ptr<void> id_;
   std::atomic<bool> answered_ = false;
-  std::atomic<bool> maybe_done_ = false;
   std::atomic<bool> is_away_ = false;  // the last try was not answered yet
   std::atomic<bool> waits_for_leader_ = false;
-  std::atomic<int> tries_ = 0;
-  std::atomic<int> unanswered_ = 0;  // the tries that a replica may still carry out
+  AttemptCounter attempts_;
   std::atomic<uint64_t> followed_term_ = 0;
   std::atomic<uint64_t> asked_ = 0;  // the replica that the last try went to
 };

@@ -42,7 +42,7 @@ VirtualRouter::RoutedCall::RoutedCall(VirtualRouter& router, pb::OwnerCall&& cal
       began_(executor().Now()),
       deadline_(began_ + timeout),
       done_(std::move(done)),
-      maybe_delivered_(call_.call().retry()) {
+      attempts_(/*outcome_unknown=*/call_.call().retry()) {
   ++router_.calls_;
   // Only a handler in C++ names a sender, and its host has no limit.
   if (!call_.callers().empty() && call_.sender().empty()) {
@@ -74,18 +74,14 @@ ShardId VirtualRouter::RoutedCall::CurrentShard() const {
 }
 
 void VirtualRouter::RoutedCall::Attempt(int last, Routes::Tried tried, const absl::Status& refusal) {
-  ++unanswered_;  // before the attempt counts, so that Fail cannot miss it
-  if (!attempts_.compare_exchange_strong(last, last + 1)) {
-    --unanswered_;
-    return;
-  }
+  if (!attempts_.BeginAfter(last)) return;
   const int attempt = last + 1;
   const ShardId shard = CurrentShard();
   if (IsForShard(call_) && routes().HasSplit(shard)) return Finish(SplitError(shard));
   if (shard_.exchange(shard) != shard) tried = {};
   const absl::StatusOr<Routes::Target> target = routes().Find(shard, tried);
   if (!target.ok()) {
-    --unanswered_;
+    attempts_.EndWithoutEffect();
     const absl::Status& why = refusal.ok() ? target.status() : refusal;
     return RetryLater(attempt, Undelivered(CallError::HOST_UNAVAILABLE,
                                            absl::StrCat(routes().Describe(shard), " (", CauseOf(why), ")")));
@@ -106,14 +102,14 @@ void VirtualRouter::RoutedCall::Attempt(int last, Routes::Tried tried, const abs
 }
 
 bool VirtualRouter::RoutedCall::FollowLeader() {
-  const int last = attempts_;
+  const int last = attempts_.latest();
   if (finished_) return false;
   const ShardId shard = CurrentShard();
   const Routes::Leader leader = routes().LeaderWithTerm(shard);
   const bool moved = shard != shard_ || (leader.replica != raft::kNobody && leader.term.value() > term_);
-  if (last != kNoMoreAttempts && moved) {
+  if (last != AttemptCounter::kClosed && moved) {
     Attempt(last);
-  } else if (last != kNoMoreAttempts && ShouldReturnToClient() && !routes().IsLed(shard)) {
+  } else if (last != AttemptCounter::kClosed && ShouldReturnToClient() && !routes().IsLed(shard)) {
     Fail(last, Undelivered(CallError::HOST_UNAVAILABLE, routes().Describe(shard) + " (this node is cut off)"));
   }
   return true;
@@ -154,11 +150,13 @@ void VirtualRouter::RoutedCall::OnResult(int attempt, ShardId shard, raft::Repli
   if (from_owner && details.delivery() == CallError::DELIVERED) return Finish(error);
   const bool undelivered = details.delivery() == CallError::NOT_DELIVERED;
   if (IsAfterUndoneTurn(error)) {
-    turn_was_undone_ = true;
-  } else if (!undelivered) {
-    maybe_delivered_ = true;
+    turn_was_undone_ = true;  // This comes first, so that Fail sees it once the attempt has ended.
+    attempts_.EndWithoutEffect();
+  } else if (undelivered) {
+    attempts_.EndWithoutEffect();
+  } else {
+    attempts_.EndWithUnknownOutcome();
   }
-  --unanswered_;
   const bool transient = details.reason() == CallError::HOST_UNAVAILABLE ||
                          details.reason() == CallError::CONNECTION_LOST || details.delivery() == CallError::DELIVERED;
   if (details.reason() == CallError::OVERLOADED || details.reason() == CallError::MAILBOX_FULL) {
@@ -185,9 +183,8 @@ void VirtualRouter::RoutedCall::RetryLater(int attempt, const absl::Status& erro
 }
 
 void VirtualRouter::RoutedCall::Fail(int attempt, const absl::Status& error) {
-  if (!attempts_.compare_exchange_strong(attempt, kNoMoreAttempts)) return;
-  // In this order, because an attempt that ends meanwhile sets maybe_delivered_ before it counts as answered.
-  const bool may_commit = unanswered_ > 0 || maybe_delivered_;
+  if (!attempts_.CloseAfter(attempt)) return;
+  const bool may_commit = attempts_.MayHaveTakenEffect();
   if (!may_commit) return Finish(turn_was_undone_ ? FinalErrorAfterUndoneTurn(error) : error);
   if (ErrorOfCall(error).delivery() == CallError::DELIVERED) return Finish(error);
   // The node's own calls keep their reason, by which their senders tell a full inbox from other errors.
@@ -196,7 +193,7 @@ void VirtualRouter::RoutedCall::Fail(int attempt, const absl::Status& error) {
 
 void VirtualRouter::RoutedCall::Finish(CallResult&& result) {
   if (finished_.exchange(true)) return;
-  attempts_ = kNoMoreAttempts;
+  attempts_.Close();
   --router_.calls_;
   if (reported_as_.has_value()) router_.hosts_.ReportAsk(call_, *reported_as_, /*ended=*/true);
   if (own_id_.given()) {

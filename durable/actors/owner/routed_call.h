@@ -11,6 +11,7 @@
 
 #include "cluster/tracing/tracer.h"
 #include "durable/actors/owner/virtual_router.h"
+#include "kvstore/service/attempt_counter.h"
 #include "kvstore/service/router.h"
 
 namespace troupe::durable {
@@ -27,8 +28,6 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
   bool FollowLeader();
 
  private:
-  static constexpr int kNoMoreAttempts = -1;
-
   Executor& executor() const { return router_.router_.executor(); }
   Routes& routes() const { return router_.router_.routes(); }
   ShardId CurrentShard() const;
@@ -49,11 +48,9 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
   TraceSpan span_;
   Done<actor::v1::Reply> done_;  // for whoever sets finished_
   std::atomic<bool> finished_ = false;
-  std::atomic<bool> maybe_delivered_;          // an attempt may have been committed
   std::atomic<bool> turn_was_undone_ = false;  // a handler may have run in an attempt that was not committed
   std::atomic<bool> watched_ = false;
-  std::atomic<int> attempts_ = 0;
-  std::atomic<int> unanswered_ = 0;
+  AttemptCounter attempts_;                                // an attempt takes effect by being committed
   std::atomic<int64_t> retries_while_stopping_since_ = 0;  // in nanoseconds
   std::atomic<ShardId> shard_ = 0;                         // that of the latest attempt
   std::atomic<uint64_t> term_ = 0;                         // the shard's, as known at the latest attempt

@@ -8,8 +8,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <atomic>
 #include <cerrno>
 #include <future>
 #include <optional>
@@ -20,9 +18,9 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/transport/listen.h"
 #include "cluster/transport/socket_options.h"
+#include "server/http/http_server_impl.h"
 #include "server/http/request_head.h"
 #include "server/http/tls_relays.h"
-#include "server/rpc/transfer_deadline.h"
 
 namespace troupe {
 namespace {
@@ -62,23 +60,6 @@ size_t AffordableConnections(bool relayed) {
   return std::max<size_t>(HttpLimits().connections, descriptors.rlim_cur / 4 / (relayed ? 3 : 1));
 }
 
-// Calls back at the first event on the socket of a suspended connection, which the library does not watch.
-class OneShotWatcher final : public EventLoop::Watcher {
- public:
-  OneShotWatcher(EventLoop& loop, int fd, std::function<void()> then) : loop_(loop), fd_(fd), then_(std::move(then)) {}
-
-  void OnReady(bool, bool) override {
-    const std::function<void()> then = std::move(then_);
-    loop_.Unwatch(fd_);
-    then();
-  }
-
- private:
-  EventLoop& loop_;
-  const int fd_;
-  std::function<void()> then_;
-};
-
 }  // namespace
 
 std::string HttpRequest::Header(const std::string& lower_case) const {
@@ -101,160 +82,6 @@ std::string Unescaped(std::string_view text) {
   bytes.resize(MHD_http_unescape(bytes.data()));
   return bytes;
 }
-
-std::string HttpStream::Chunk(const std::string& text) {
-  return absl::StrCat(absl::Hex(text.size()), "\r\n", text, "\r\n");
-}
-
-bool HttpStream::Send(std::string_view text) {
-  // Whoever does not take what is sent is sent away, and can come again.
-  gone_ |= waiting_.size() + text.size() > kMaxWaiting;
-  if (gone_) return false;
-  waiting_.append(text);
-  Wake();
-  return true;
-}
-
-void HttpStream::End() {
-  gone_ = true;
-  Wake();
-}
-
-void HttpStream::Finish() {
-  finishing_ = true;
-  Wake();
-}
-
-void HttpStream::WhenTaken(std::function<void()> then) {
-  when_taken_ = std::move(then);
-  Wake();
-}
-
-void HttpStream::Wake() {
-  if (go_on_ != nullptr) std::exchange(go_on_, nullptr)();
-}
-
-void HttpStream::WriteTo(int fd) {
-  if (gone_ || waiting_.empty()) return;
-  const ssize_t sent = send(fd, waiting_.data(), waiting_.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-  if (sent >= 0) {
-    waiting_.erase(0, static_cast<size_t>(sent));
-    return;
-  }
-  // Unread input would end each wait for space at once. No request can follow on this connection.
-  std::array<char, 4096> dropped;
-  gone_ = (errno != EAGAIN && errno != EINTR) || recv(fd, dropped.data(), dropped.size(), MSG_DONTWAIT) == 0;
-}
-
-// Everything but the constructor, Serve and Stop runs on the loop's thread.
-class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
- public:
-  Impl(EventLoop& loop, std::vector<int> listeners, std::shared_ptr<TlsContext> tls, HttpLimits limits)
-      : loop_(loop),
-        limits_(limits),
-        listeners_(std::move(listeners)),
-        relays_(tls == nullptr && !listeners_.empty()
-                    ? nullptr
-                    : std::make_shared<TlsRelays>(std::move(tls), 2 * limits.connections)) {}
-  ~Impl() {
-    for (const int fd : listeners_) close(fd);
-  }
-
-  void Start(Handler handler, BodyScreen screen);
-  void Add(AcceptedConnection client);
-  void Stop();
-  size_t percent_used() const { return percent_used_; }
-
- private:
-  struct Connection {
-    int fd = -1;
-    Instant since;       // when its request began, or the one before was answered
-    bool whole = false;  // whether the whole request is there
-    bool streams = false;
-    bool idle = false;  // between two requests
-    std::shared_ptr<const RemotePeer> peer;
-    Duration earned = absl::ZeroDuration();  // by the progress of its bodies, in addition to kMaxTime
-
-    void RestartClock() {
-      since = EventLoop::Now();
-      earned = absl::ZeroDuration();
-    }
-    void NoteProgress(size_t bytes) { earned = ExtendedByProgress(since + earned, bytes, EventLoop::Now()) - since; }
-  };
-  // A request, from its first line to the end of its answer.
-  struct Exchange {
-    HttpRequest request;
-    bool has_headers = false;
-    std::optional<HttpAnswer> refusal;  // sent once the body has been discarded
-    bool asked = false;
-    size_t buffered_bytes = 0;
-    std::optional<HttpAnswer> answer;
-    MHD_Connection* suspended = nullptr;
-  };
-  using ExchangePtr = std::shared_ptr<Exchange>;
-  struct StreamReader {
-    Impl& server;
-    MHD_Connection* connection;
-    std::shared_ptr<HttpStream> stream;
-  };
-  struct BodyReader {
-    Connection& connection;
-    std::string body;
-  };
-  class Listener;
-  class Pump;
-
-  static MHD_Result OnRequest(void* self, MHD_Connection* connection, const char*, const char* method,
-                              const char* version, const char* data, size_t* size, void** context);
-  static void* OnFirstLine(void* self, const char* uri, MHD_Connection* connection);
-  static void OnEnd(void* self, MHD_Connection* connection, void** context, MHD_RequestTerminationCode);
-  static void OnConnection(void* self, MHD_Connection* connection, void**, MHD_ConnectionNotificationCode what);
-  static ssize_t OnRoomInStream(void* reader, uint64_t, char* buffer, size_t size);
-  static ssize_t ReadBody(void* reader, uint64_t offset, char* buffer, size_t size);
-  static void OnUpgrade(void* self, MHD_Connection* connection, void* context, const char* extra, size_t extra_size,
-                        MHD_socket socket, MHD_UpgradeResponseHandle* handle);
-
-  MHD_Result Take(MHD_Connection* connection, const ExchangePtr& exchange, std::string_view data);
-  void Ask(MHD_Connection* connection, const ExchangePtr& exchange);
-  // See HttpRequest::hold.
-  bool Hold(MHD_Connection* connection, std::function<void()> on_hang_up);
-  void ReportIfHungUp(MHD_Connection* connection);
-  void EndHold(MHD_Connection* connection);
-  // Suspends the connection until the stream has more to send, or the socket is writable again.
-  void Pause(MHD_Connection* connection, const std::shared_ptr<HttpStream>& stream);
-  bool AdmitsStream() const { return streams_.size() + held_.size() < max_streams(); }
-  size_t max_streams() const { return std::min(limits_.streams, limits_.connections * 3 / 4); }
-  void MeasureUse();
-  MHD_Result Send(MHD_Connection* connection, const HttpAnswer& answer);
-  void Listen(int listener);
-  void Accept(int listener);
-  bool HasRoom();
-  // Counts a body of this size in place of the exchange's last one. Returns false, and counts none, if there is no
-  // room.
-  bool Buffer(Exchange& exchange, size_t bytes);
-  void Refuse(const AcceptedConnection& client);
-  void Run();
-  void RunSoon();
-  void Look();
-  size_t upgraded() const { return static_cast<size_t>(reservation_.use_count() - 1); }
-
-  EventLoop& loop_;
-  const HttpLimits limits_;
-  size_t buffered_bytes_ = 0;
-  std::atomic<size_t> percent_used_ = 0;
-  std::vector<int> listeners_;
-  std::shared_ptr<TlsRelays> relays_;                           // null for a port without TLS
-  std::map<int, std::shared_ptr<const RemotePeer>> new_peers_;  // by socket, until the library announces it
-  Handler handler_;
-  BodyScreen screen_;
-  MHD_Daemon* daemon_ = nullptr;
-  int daemon_events_ = -1;
-  std::map<MHD_Connection*, Connection> connections_;
-  std::map<MHD_Connection*, std::shared_ptr<HttpStream>> streams_;
-  std::map<MHD_Connection*, std::function<void()>> held_;  // with their `on_hang_up`
-  std::vector<int> refused_;  // closed at the next look, so that their callers can read why
-  const std::shared_ptr<void> reservation_ = std::make_shared<bool>();  // shared with each upgraded connection
-};
 
 // Waits for connections.
 class HttpServer::Impl::Listener final : public EventLoop::Watcher {
@@ -556,61 +383,6 @@ void HttpServer::Impl::Ask(MHD_Connection* connection, const ExchangePtr& exchan
       self->Run();
     });
   });
-}
-
-bool HttpServer::Impl::Hold(MHD_Connection* connection, std::function<void()> on_hang_up) {
-  if (!AdmitsStream()) return false;
-  held_[connection] = std::move(on_hang_up);
-  // If the client sends more first, Look finds its end.
-  const int fd = connections_[connection].fd;
-  loop_.Watch(fd, std::make_shared<OneShotWatcher>(loop_, fd, [this, connection] { ReportIfHungUp(connection); }));
-  return true;
-}
-
-void HttpServer::Impl::ReportIfHungUp(MHD_Connection* connection) {
-  const auto held = held_.find(connection);
-  if (held != held_.end() && HasHungUp(connections_[connection].fd)) std::exchange(held->second, [] {})();
-}
-
-void HttpServer::Impl::EndHold(MHD_Connection* connection) {
-  if (held_.erase(connection) == 0) return;
-  loop_.Unwatch(connections_[connection].fd);
-  connections_[connection].RestartClock();
-}
-
-void HttpServer::Impl::Pause(MHD_Connection* connection, const std::shared_ptr<HttpStream>& stream) {
-  const int fd = connections_[connection].fd;
-  if (!stream->drained()) {
-    loop_.Watch(fd, std::make_shared<OneShotWatcher>(loop_, fd, [stream] { stream->Wake(); }));
-    loop_.AwaitWritable(fd);
-  } else if (stream->when_taken_ != nullptr) {
-    loop_.Post(std::exchange(stream->when_taken_, nullptr));
-  }
-  MHD_suspend_connection(connection);
-  stream->go_on_ = [this, connection, fd] {
-    loop_.Unwatch(fd);
-    MHD_resume_connection(connection);
-    RunSoon();
-  };
-}
-
-ssize_t HttpServer::Impl::OnRoomInStream(void* reader, uint64_t, char* buffer, size_t size) {
-  const auto& [server, connection, stream] = *static_cast<StreamReader*>(reader);
-  const bool own_chunks = stream->chunks_ == HttpStream::Chunks::kOwn;
-  if (own_chunks) {
-    // The library has sent the headers by now, and adds only the final, empty chunk.
-    stream->WriteTo(server.connections_[connection].fd);
-    if (stream->gone_) return MHD_CONTENT_READER_END_WITH_ERROR;  // perhaps within a chunk
-  }
-  if (stream->gone_ || (stream->finishing_ && stream->waiting_.empty())) return MHD_CONTENT_READER_END_OF_STREAM;
-  if (own_chunks || stream->waiting_.empty()) {
-    server.Pause(connection, stream);
-    return 0;
-  }
-  const size_t count = std::min(size, stream->waiting_.size());
-  std::copy_n(stream->waiting_.begin(), count, buffer);
-  stream->waiting_.erase(0, count);
-  return static_cast<ssize_t>(count);
 }
 
 ssize_t HttpServer::Impl::ReadBody(void* reader, uint64_t offset, char* buffer, size_t size) {

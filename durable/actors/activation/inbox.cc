@@ -392,17 +392,21 @@ void Inbox::CountFailure(const absl::Status& error, const pb::TurnResult& turn, 
   pb::ActorQueue& status = queue_.mutable_status();
   status.set_failures(status.failures() + 1);
   if (status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
-  RetryPolicy policy = RetryPolicyFromProto(turn.retry());
-  if (!record_.settings().retry_jitter) policy.jitter = false;
-  const std::optional<Duration> pause =
-      NextRetryPause(policy, status.failures(), absl::Milliseconds(now.wall_ms - status.failing_since_ms()),
-                     JitterSource(record_.name(), status.failures()));
+  const std::optional<Duration> pause = RetryPauseAfter(status.failures(), turn, now);
   if (!pause.has_value()) return GiveUp(error, now);
   // A handler whose result can never commit would otherwise repeat its side effects for as long as the policy allows.
   if (turn.invalid_result() && status.failures() >= kMaxTurnAttempts) return GiveUp(error, now);
   // For a request, such an error is the answer, and its sender is waiting for that.
   if (queue_.front().has_tag() && IsFinalError(error)) return GiveUp(error, now);
   Pause(error, *pause, now);
+}
+
+std::optional<Duration> Inbox::RetryPauseAfter(uint32_t attempts, const pb::TurnResult& turn,
+                                               const ActorTime& now) const {
+  RetryPolicy policy = RetryPolicyFromProto(turn.retry());
+  if (!record_.settings().retry_jitter) policy.jitter = false;
+  const Duration elapsed = absl::Milliseconds(now.wall_ms - queue_.status().failing_since_ms());
+  return NextRetryPause(policy, attempts, elapsed, JitterSource(record_.name(), attempts));
 }
 
 // Unlike Pause, this leaves `retrying_since_ms` as it is, so a long wait causes no warning.
@@ -433,9 +437,7 @@ void Inbox::OnStalled(const absl::Status& error, const pb::TurnResult& turn, con
   if (status.failing_since_ms() == 0) {
     status.set_failing_since_ms(now.wall_ms - absl::ToInt64Milliseconds(kMaxStalls * kStallPause));
   }
-  const std::optional<Duration> pause = NextRetryPause(RetryPolicyFromProto(turn.retry()), status.stalls(),
-                                                       absl::Milliseconds(now.wall_ms - status.failing_since_ms()),
-                                                       JitterSource(record_.name(), status.stalls()));
+  const std::optional<Duration> pause = RetryPauseAfter(status.stalls(), turn, now);
   if (!pause.has_value()) return GiveUp(error, now);
   Pause(error, *pause, now);
 }

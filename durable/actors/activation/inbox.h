@@ -131,6 +131,8 @@ class Inbox {
   void Pause(const absl::Status& error, Duration pause, const ActorTime& now);
   void Defer(const absl::Status& error, Duration pause, const ActorTime& now);
   void CountFailure(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now);
+  // The pause that the turn's retry policy asks for, or none if the policy gives up. `failing_since_ms` must be set.
+  std::optional<Duration> RetryPauseAfter(uint32_t attempts, const pb::TurnResult& turn, const ActorTime& now) const;
   void WaitForRateLimit(const absl::Status& reason, const pb::TurnResult& turn, const ActorTime& now);
   void NoteError(const absl::Status& error);
   void GiveUp(const absl::Status& error, const ActorTime& now);

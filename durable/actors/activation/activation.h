@@ -29,7 +29,8 @@ namespace troupe::durable {
 // What the driver knows of the world around an actor.
 struct ActorConditions {
   DiskShortage shortage = {};
-  // It may be kSomeHosts without background work, and if there is a host and no attempt has failed.
+  // The version of the type's hosts. The driver may give kSomeHosts instead in two cases: the actor has no background
+  // work, or its type has a host and no attempt to reach one has failed.
   HostsVersion hosts = kSomeHosts;
   bool backlogged = false;          // other actors of its type have waited longer for a place
   bool deposed = false;             // the shard has another owner by now

@@ -64,7 +64,8 @@ absl::Status DamagedRow(const std::string& actor, const char* what) {
 void Inbox::Load(std::vector<pb::QueuedMessage> messages, bool in_process) {
   suspect_through_ = record_.head().last_suspect();
   if (in_process) {
-    // A crash of the last owner could record no suspects, so every message that one batch could have held is one.
+    // If a handler crashed the last owner, that owner had no chance to record the suspects. So every message that one
+    // batch could have held is a suspect.
     const uint64_t last = messages.size() >= kMaxTurnsInBatch ? messages[kMaxTurnsInBatch - 1].sequence()
                                                               : overflow_.first() + kMaxTurnsInBatch;
     suspect_through_ = std::max(suspect_through_, std::min(last, queue_.status().last()));
@@ -109,8 +110,8 @@ std::optional<CallResult> Inbox::Accept(const pb::OwnerCall& call, const ActorTi
     case pb::OwnerCall::DISCARD:
       return ResolveDeadLetter(call, now);
     case pb::OwnerCall::FORGIVE:
-      // The first crash made the message a suspect, and is not among the stored starts. Nor may the start that is now
-      // under way be taken back.
+      // An earlier activation has committed a start that crashed nothing; see HarmlessStart. One crash always remains:
+      // the one that made the message a suspect, which is not a stored start. A start that is under way stays counted.
       if (Current().first == call.number() && crashes() > 1) queue_.mutable_status().set_starts(starts() - 1);
       return actor::v1::Reply();
     default:

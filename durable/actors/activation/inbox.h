@@ -75,7 +75,8 @@ class Inbox {
   // A message that may have been running when its host failed may be what crashed it. So it has a batch of its own,
   // which runs only after a commit has counted the start.
   bool IsSuspect(uint64_t sequence) const { return sequence <= suspect_through_; }
-  // These are for a first message that is a suspect. The crash that has made it one counts too.
+  // These are for a first message that is a suspect. The crash that has made it one counts too, so crashes() is also 1
+  // for a message that is no suspect.
   uint32_t crashes() const { return start_counted() ? starts() : starts() + 1; }
   bool start_counted() const { return start_batch_ != 0; }
   // Gives the message up if it has no start left, and returns whether that was so.
@@ -86,7 +87,8 @@ class Inbox {
   bool CountStart();
   // Takes back a counted start that has not happened, if there is one.
   void UncountStart();
-  // The message whose committed count includes a start that has crashed nothing so far; 0 if there is none.
+  // The message whose committed count includes a start that has crashed nothing so far; 0 if there is none. A
+  // driver that aborts the activation sends a FORGIVE for it, or the next activation would take that start for a crash.
   uint64_t HarmlessStart() const;
 
   // What became of the first message. A turn that stalled could not send its messages.

@@ -212,8 +212,9 @@ void TurnRunner::DescribeState(pb::TurnBatch& wire) {
   if (wire.has_rows()) wire.clear_start_counted();
   wire.set_version(record_.commits().version());
   wire.set_schema_version(head.state().version());
-  // A host needs the state unless its instance has it already. So the state is sent if no instance has it, and if the
-  // batch may go to another host than the last one.
+  // A host needs the state unless its instance has it already. So the state is sent when no instance has it, and also
+  // when the batch is likely to go to another host. A host that misses it replies with `needs_load`, at the cost of a
+  // round trip.
   const bool may_move =
       wire.last_host().worker() != 0 && (wire.has_place() || head.state().protobuf().size() <= kSmallStateBytes);
   if (instance_.state == 0 || may_move || refusals_ != nullptr || wire.start_counted()) {

@@ -16,7 +16,8 @@
 //
 // Each batch names the state that it follows, and a host replaces an instance that has another. An actor that is not
 // durable is bound to its last host instead. If a nested ask is refused as overload, or has not begun after half of its
-// timeout or 5 s, the turns that wait for it are told, and their failure counts no attempt.
+// timeout or 5 s, the turns that wait for it are told, and their failure counts no attempt; see ReportDelay and
+// Inbox::OnAskDelayed.
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_TURN_RUNNER_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_TURN_RUNNER_H_
 

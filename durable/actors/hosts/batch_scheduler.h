@@ -68,7 +68,7 @@ class BatchScheduler {
   // A place that is kept free for a batch that has not arrived yet.
   struct Reservation {
     HostPlace place;
-    Instant expires;          // Never until the host has answered the suspect's reserving batch
+    Instant expires;          // Instant::Never() while a host still has the suspect's reserving batch
     Batch suspect = nullptr;  // the batch that has made the reservation; null if another node has requested it
   };
   // What becomes of a new batch.

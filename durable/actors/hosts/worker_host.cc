@@ -99,7 +99,7 @@ absl::Status WorkerHost::LostError(const std::string& actor, const char* what, b
   return InterruptedError(repeatable, absl::StrCat("the worker ", name, "that hosts ", actor, " ", what));
 }
 
-bool WorkerHost::IsBacklogged() const {
+bool WorkerHost::IsBehind() const {
   return running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
          outgoing_bytes_ >= kFullWorkerMessageBytes;
 }
@@ -116,7 +116,7 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
     progress.Withdraw();
     return;
   }
-  if (IsBacklogged()) {
+  if (IsBehind()) {
     behind_ = true;
     UpdateCapacity();
     return progress.Fail(
@@ -135,6 +135,8 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
 
   Instance* const instance = Activate(type, progress, context.Now());
   if (instance == nullptr) {
+    // This reply has the owner form the batch again. So it also serves for a batch that an abandoned run blocks, since
+    // the scheduler excludes this worker when the new batch arrives.
     pb::TurnResults nothing_run;
     nothing_run.set_needs_load(true);
     return progress.Finish(nothing_run);

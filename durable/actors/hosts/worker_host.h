@@ -109,7 +109,7 @@ class WorkerHost : public Actor<WorkerHost> {
 
   void Open(actor::v1::HostRequest::Open open, Context& context);
   // Whether so much is waiting for the worker that it must get no further invocation.
-  bool IsBacklogged() const;
+  bool IsBehind() const;
   // Null if the batch must come again: with the state, or to wait for an abandoned run.
   Instance* Activate(Type& type, BatchProgress& progress, Instant now);
   // The instance must be idle, and the worker must have the method of the batch's first turn.
@@ -163,7 +163,7 @@ class WorkerHost : public Actor<WorkerHost> {
   // From when the registry has attached the worker until Stopping. Flush sends nothing outside that time.
   bool opened_ = false;
   AnnouncedFeatures features_;
-  // Set when a batch finds the worker backlogged, and cleared by a tick once the worker has read enough. Meanwhile its
+  // Set when a batch finds the worker behind, and cleared by a tick once the worker has read enough. Meanwhile its
   // capacity is 0.
   bool behind_ = false;
   // The worker has asked to drain. It gets only nested asks, and the stream ends once nothing is running.

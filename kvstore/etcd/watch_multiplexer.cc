@@ -379,7 +379,8 @@ void WatchMultiplexer::CancelAsCompacted(EventCursor& cursor) {
 void WatchMultiplexer::SendProgressIfDue(EventCursor& cursor) {
   if (!cursor.progress_due) return;
   cursor.progress_due = false;
-  // Clients resume from the header, so it must not take a watch back to before a start revision in the future.
+  // A client resumes from the header's revision. A watch that starts in the future gets no notification, or it would
+  // resume before its start.
   if (cursor.request.start_revision() <= feed_->revision()) output_.Send(Response(cursor.id, feed_->revision()));
 }
 
@@ -466,6 +467,7 @@ void WatchMultiplexer::BeginFetch(const Cursor& cursor) {
 void WatchMultiplexer::ReserveForFetch() {
   fetch_->memory->Resize(fetch_->events.bytes() + kFetchBytes, context_.node.executor(), Instant::Never())
       .Then(context_.strand->Bind(fetch_, [this](const absl::Status& reserved) {
+        // Without a deadline, the wait fails only when the executor stops.
         if (!reserved.ok()) return Finish(kNoLeader());
         FetchPage();
       }));
@@ -487,6 +489,7 @@ void WatchMultiplexer::FetchPage() {
   query.set_key(cursor.request.key());
   query.set_range_end(cursor.request.range_end());
   query.set_prev_kv(cursor.request.prev_kv());
+  // The watch was accepted earlier, so it may read compacted history until that is purged.
   query.set_resumes(true);
   context_.node.leader()
       .ReadEvents(feed_->keyspace(), std::move(query), absl::ZeroDuration(), kMaxTimeout)
@@ -529,8 +532,8 @@ void WatchMultiplexer::EndFetch() {
     run_ = {.cursor = fetch->cursor, .response = Response(cursor.id, /*revision=*/0), .through = through};
     delivery_.emplace(context_, output_.sink());
   }
-  // A rebuild differs if the events were compacted in the meantime. The client may have half of a response, which
-  // cannot be completed then, so the stream must end.
+  // A rebuild differs if the events were purged in the meantime. The client may have half of a response, which cannot
+  // be completed then, so the stream must end.
   if (!delivery_->Load(SerializeRun(events), std::move(fetch->memory))) return Finish(kWatcherStalled());
   // A delivery sends only when the client has read all. That was so before the rebuild, and nothing was sent since.
   if (rebuilds) {

@@ -27,7 +27,8 @@ namespace {
 constexpr uint64_t kMaxEpoch = uint64_t{1} << (kCopyBits - 1);
 constexpr uint32_t kMaxNodeNumber = uint32_t{1} << (63 - kCopyBits);
 
-// Cluster IDs and node IDs are hexadecimal. A cluster ID is a nonce, a counter of recoveries, and a fixed second half.
+// Cluster IDs and node IDs are hexadecimal. A recovery replaces the first digits of the cluster ID with a nonce, raises
+// the next ones as a counter, and keeps the second half.
 constexpr size_t kHexIdDigits = 32;
 constexpr size_t kIdNonceDigits = 8;
 constexpr size_t kIdCounterDigits = 8;

@@ -214,7 +214,7 @@ class BatchEvaluation {
     return absl::OkStatus();
   }
 
-  // Erasing, a staged deletion and an adoption hold up all writes, so each comes before the routine work.
+  // Clients cannot write during erasing, a staged deletion or an adoption, so each comes before the routine work.
   absl::Status Maintain() {
     if (IsErasing(head_)) return Erase();
     if (head_.has_staged()) return ContinueDeletion();
@@ -297,7 +297,7 @@ WriteKeys TakeCommit(const std::string& keyspace, BatchResult& result) {
   while (!rows.empty()) {
     auto row = rows.extract(rows.begin());
     const bool stamped = row.mapped().has_value() && IsStampedRow(row.key());
-    // The head's guard implies this condition. It gives the row the form of a native lease's renewal.
+    // The head's guard implies IfPresent. That condition only gives the row the form of a native lease's renewal.
     commit.writes.push_back({.key = std::move(row.key()),
                              .value = std::move(row.mapped()),
                              .condition = result.only_renews ? Condition::IfPresent() : Condition(),

@@ -62,7 +62,7 @@ struct RequestResult {
 struct BatchResult {
   RowBatch writes;
   uint64_t head_version = 0;  // all of this holds only if the head's row still has this version
-  bool deletes_head = false;  // whether the commit removes the head's row, which is the last of the keyspace
+  bool deletes_head = false;  // whether the commit removes the head's row, after all others have been erased
   bool only_renews = false;   // BatchPlan::OnlyRenews
   std::vector<RequestResult> requests = {};    // one for each request of the plan
   std::map<size_t, PastTallies> tallies = {};  // for the requests that are still being measured, by index

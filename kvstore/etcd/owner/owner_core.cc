@@ -28,7 +28,7 @@ constexpr Capacity kKeyspaceWrites{.what = "queued writes of a keyspace",
 
 absl::Status OutcomeUnknown() { return absl::UnknownError("the write was interrupted; the outcome is not known"); }
 
-// Such a request concerns the whole keyspace, as it is between two batches.
+// Such a request concerns the state of the whole keyspace between two batches, so only renewals may share its batch.
 bool NeedsOwnBatch(const EtcdWrite& write) { return write.has_admin() || write.has_list_leases(); }
 
 // The answer to a request that has had no effect. A timeout or an unknown error would tell the caller that the write

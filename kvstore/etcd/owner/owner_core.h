@@ -48,8 +48,8 @@ struct OwnerRequest {
 
 class OwnerCore {
  public:
-  // The length of each of the two queues, for renewals and for other requests. This many renewals fit in a log entry
-  // beside a full batch.
+  // The maximum length of each of the two queues, for renewals and for other requests. This many renewals fit in a log
+  // entry beside a full batch.
   static constexpr size_t kMaxWaiting = 4096;
   static constexpr size_t kMaxWaitingBytes = 32 << 20;
 
@@ -117,7 +117,7 @@ class OwnerCore {
   void AnswerRequest(size_t index, RequestResult& result);
   void Answer(Reply<ListenerAnswer>& reply, EtcdWriteResult result) const;
 
-  // Fail ends the batch with one of these four. After the first three, the commit is known to have had no effect.
+  // Fail ends the batch with one of these four. The first three are for a commit that is known to have had no effect.
   void PostponeLargeWrites(const absl::Status& error, const BatchResult& attempted, Instant now);
   void RepeatWithoutAddingData(const absl::Status& error, const BatchResult& attempted);
   void RepeatRenewalsAlone(const absl::Status& error, Instant now);
@@ -162,7 +162,7 @@ class OwnerCore {
   Instant fence_due_ = Instant::Never();
 
   // Whether the fields below describe the keyspace as of its last commit. A fence sets this. It is cleared when the
-  // owner is in doubt, after a jump of the clock, and when the keyspace gets another incarnation.
+  // owner is in doubt, after a jump of the clock, and when an existing keyspace gets another incarnation.
   bool fenced_ = false;
   EtcdHead head_ = DeletedHead(0);
   uint64_t head_version_ = 0;  // the version of the head's row, which guards the next commit; 0 if there is no row

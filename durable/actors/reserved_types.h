@@ -36,7 +36,10 @@ inline bool MayUseDiskReserve(std::string_view type, std::string_view message) {
           message == "troupe.messaging.v1.UpdateTopicRequest" || message == "troupe.internal.v1.PurgePool" ||
           message == "troupe.messaging.v1.CommitCursorRequest" ||
           message == "troupe.messaging.v1.DeleteConsumerRequest" ||
-          message == "troupe.messaging.v1.DeleteStatePoolRequest" || message == "troupe.actor.v1.ThrottleRequest");
+          message == "troupe.messaging.v1.DeleteStatePoolRequest" || message == "troupe.actor.v1.ThrottleRequest" ||
+          // A topic's purge would wait behind these two in its inbox. They send at most one small request for each
+          // feed.
+          message == "troupe.actor.v1.Response" || message == "troupe.internal.v1.ResumeFeeds");
 }
 
 }  // namespace troupe

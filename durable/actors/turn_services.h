@@ -34,7 +34,8 @@ class TurnServices {
 
   // These two are for feeds. Whether a durable type has this method, and offers it to clients.
   virtual absl::Status CheckPublicMethod(const std::string& type, const std::string& method) = 0;
-  // The unfinished messages of a durable type's actors, in the shards whose leaders answer.
+  // The unfinished messages of a durable type's actors; UINT64_MAX if a shard has too many to count. It fails while a
+  // shard has no leader, and for a moment after it has got a new one.
   virtual Future<uint64_t> CountBacklog(std::string type) = 0;
 };
 

@@ -82,7 +82,9 @@ Task<uint64_t> BacklogOfType(Cluster& cluster, const durable::VirtualRouter& cal
   constexpr Duration kCountTimeout = absl::Seconds(1);
   absl::StatusOr<durable::ClusterCounts> counts = co_await durable::CountActorsOfCluster(cluster, calls, kCountTimeout);
   if (!counts.ok()) co_return counts.status();
-  co_return counts->by_type[type].backlog();
+  if (!counts->counted) co_return absl::UnavailableError("a shard has not counted its backlog yet");
+  const durable::pb::TypeCounts& of_type = counts->by_type[type];
+  co_return of_type.backlog_capped() ? UINT64_MAX : of_type.backlog();
 }
 
 class NodeTurnServices final : public TurnServices {

@@ -1,5 +1,6 @@
 #include "durable/messaging/feed_actor.h"
 
+#include <glog/logging.h>
 #include <xxhash.h>
 
 #include <algorithm>
@@ -9,6 +10,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "actor/base/log_limit.h"
+#include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_limits.h"
@@ -26,8 +29,10 @@ namespace pb = internal::v1;
 constexpr size_t kMaxFedMessages = kMaxTurnRows;
 // The first message of a page may exceed this, by its names.
 constexpr size_t kMaxFedBytes = kMaxQueuedPayloadBytes;
-// Other feeds and clients add to the backlog too, so it is counted again after this many messages.
+// Other feeds and clients add to the backlog too, so it is counted again after this many messages or this time.
 constexpr uint64_t kMessagesPerBacklogCount = 10'000;
+constexpr Duration kMaxBacklogCountAge = absl::Seconds(10);
+constexpr Duration kBacklogRetryPause = absl::Milliseconds(500);
 constexpr char kIdWithoutSubject[] = "_";
 
 pb::QueuedMessage MessageForSubject(const pb::FeedPage& request, uint64_t sequence,
@@ -37,10 +42,9 @@ pb::QueuedMessage MessageForSubject(const pb::FeedPage& request, uint64_t sequen
   call.set_actor(absl::StrCat(request.actor_type(), ":", stored.subject()));
   if (!CheckVirtualName(call.actor()).ok()) call.set_actor(absl::StrCat(request.actor_type(), ":", kIdWithoutSubject));
   call.set_message(request.method());
-  if (stored.data().empty()) return message;
   // The field for JSON holds only UTF-8, and the dead letter must keep the data.
   const bool is_text = IsUtf8(stored.data());
-  if (!is_text || !durable::CheckJson("the data", stored.data()).ok()) {
+  if (!is_text || stored.data().empty() || !durable::CheckJson("the data", stored.data()).ok()) {
     message.set_error(
         absl::StrCat("the data of message ", sequence, " in the topic ", request.topic(), " is not JSON"));
   }
@@ -57,12 +61,16 @@ class FeedActor : public DurableActor<pb::FedPage> {
     if (absl::Status offered = services.CheckPublicMethod(request.actor_type(), request.method()); !offered.ok()) {
       co_return offered;
     }
-    if (allowance_ == 0) {
+    if (allowance_ == 0 || context.Now() - counted_at_ > kMaxBacklogCountAge) {
       const absl::StatusOr<uint64_t> backlog = co_await services.CountBacklog(request.actor_type());
-      if (!backlog.ok()) co_return backlog.status();
+      // This passes with the next election, so it is no reason to report the feed as paused.
+      if (!backlog.ok()) co_return context.RetryLater(kBacklogRetryPause, durable::CauseOf(backlog.status()));
+      allowance_ = 0;
+      counted_at_ = context.Now();
       if (*backlog >= kMaxFedBacklog) {
-        co_return absl::FailedPreconditionError(absl::StrCat(
-            "the actor type ", request.actor_type(), " has a backlog of ", kMaxFedBacklog, " messages or more"));
+        co_return absl::FailedPreconditionError(absl::StrCat("the actor type ", request.actor_type(),
+                                                             " has a backlog of ", kMaxFedBacklog,
+                                                             " messages or more, or too many in one shard to count"));
       }
       allowance_ = std::min(kMaxFedBacklog - *backlog, kMessagesPerBacklogCount);
     }
@@ -78,6 +86,12 @@ class FeedActor : public DurableActor<pb::FedPage> {
     pb::FedPage fed;
     // Retention may have deleted the next messages.
     fed.set_next(std::clamp(page.first, request.next(), request.last() + 1));
+    if (fed.next() > request.next()) {
+      static LogLimit limit;
+      LOG_IF(WARNING, limit.NextWithoutTimer() != 0)
+          << "retention has deleted " << fed.next() - request.next() << " messages before "
+          << QuotedExcerpt(context.self()) << " could deliver them; raise the topic's limits";
+    }
     size_t bytes = 0;
     for (const actor::v1::Event& event : page.events) {
       // Later events may be from after a deletion of the topic.
@@ -100,6 +114,7 @@ class FeedActor : public DurableActor<pb::FedPage> {
 
   // How many messages it may send before it counts the backlog again.
   uint64_t allowance_ = 0;
+  absl::Time counted_at_;
 };
 
 }  // namespace

@@ -21,6 +21,15 @@ class PermitSchedule {
  public:
   PermitSchedule(internal::v1::StoredLimiter& limiter, absl::Time now) : limiter_(limiter), now_(now) {}
 
+  // No permit begins later than kMaxPermitSleep after its grant. If one seems to, the clock has gone back, and callers
+  // would otherwise wait until it has caught up.
+  void FollowClock() {
+    const Duration excess = next_start() - (now_ + kMaxPermitSleep + interval());
+    if (excess <= absl::ZeroDuration()) return;
+    limiter_.set_next_free_us(absl::ToUnixMicros(next_free() - excess));
+    limiter_.set_next_start_us(absl::ToUnixMicros(next_start() - excess));
+  }
+
   // The permits that are still ahead keep their number, so a corrected rate applies at once.
   void SetRate(double per_second) {
     const auto interval_us = static_cast<int64_t>(std::ceil(1e6 / per_second));
@@ -86,6 +95,7 @@ class PermitSchedule {
 actor::v1::ThrottleResponse SchedulePermit(internal::v1::StoredLimiter& limiter,
                                            const actor::v1::ThrottleRequest& request, absl::Time now) {
   PermitSchedule schedule(limiter, now);
+  schedule.FollowClock();
   schedule.SetRate(request.per_second());
   return schedule.Decide(request);
 }

@@ -1,6 +1,6 @@
 #include "durable/messaging/rate_limiters.h"
 
-#include <cstddef>
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -93,10 +93,12 @@ void RateLimiters::AskLimiter(const actor::v1::ThrottleRequest& request, Instant
     if (!reply.ok()) return done(reply.status());
     actor::v1::ThrottleResponse response;
     if (!response.ParseFromString(reply->protobuf())) return done(absl::InternalError("malformed reply"));
-    // A stalled commit holds back all permits that were granted meanwhile, and they would then begin at once. The last
-    // attempt counts anyway, or nothing would be granted in a cluster that is always this slow.
+    // A stalled commit holds back all permits that were granted meanwhile, and they would then begin at once. A delay
+    // below one interval cannot hold back two. The last attempt counts anyway, or nothing would be granted in a cluster
+    // that is always this slow.
     const Instant now = self.router_.executor().Now();
-    const bool stale = response.granted() && now - sent > kMaxPermitLateness;
+    const bool stale =
+        response.granted() && now - sent > std::max(kMaxPermitLateness, absl::Seconds(1) / request.per_second());
     if (!stale || attempt == kMaxThrottleAttempts || now >= deadline) return done(std::move(response));
     self.AskLimiter(request, deadline, attempt + 1, std::move(done));
   };

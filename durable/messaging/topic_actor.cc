@@ -187,6 +187,11 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     if (!TopicExists(state())) return Missing(context);
     api::CommitCursorResponse response;
     const api::TopicInfo::Consumer& stored = FindConsumer(request.consumer());
+    if (stored.has_feed() && !request.rewind()) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the consumer ", QuotedExcerpt(request.consumer()),
+          " is a feed, which would skip what a client commits: read under another name, or use `troupe topic seek`"));
+    }
     response.set_cursor(stored.next());
     if (request.has_if_cursor() && request.if_cursor() != stored.next()) return response;
     if (request.has_if_rewinds() && request.if_rewinds() != stored.rewinds()) return response;
@@ -201,7 +206,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
       api::TopicInfo::Consumer& consumer = *mutable_state().mutable_consumers(*index);
       consumer.set_next(next);
       if (request.rewind()) consumer.set_rewinds(consumer.rewinds() + 1);
-      request.rewind() ? FeedsFor(context).OnRewound(consumer) : FeedsFor(context).OnAdvanced(consumer);
+      FeedsFor(context).OnRewound(consumer);
       response.set_cursor(next);
     }
     return response;

@@ -40,8 +40,6 @@ void TopicFeeds::OnAppended() {
   }
 }
 
-void TopicFeeds::OnAdvanced(Topic::Consumer& consumer) { RequestPageIfBehind(consumer); }
-
 void TopicFeeds::OnRewound(Topic::Consumer& consumer) {
   if (consumer.has_feed()) BeginEpoch(consumer);
 }
@@ -57,8 +55,7 @@ void TopicFeeds::OnResponse(const actor::v1::Response& response) {
       return context_.RemindAfter(kResumeFeedsReminder, kFeedRetryPause, internal::v1::ResumeFeeds());
     }
     feed.clear_paused();
-    // A client may have moved the cursor further meanwhile.
-    consumer.set_next(std::max(consumer.next(), fed.next()));
+    consumer.set_next(fed.next());
     RequestPageIfBehind(consumer);
   }
 }

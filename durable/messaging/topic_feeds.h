@@ -28,9 +28,8 @@ class TopicFeeds {
 
   // `consumer` is one of the topic's. Returns whether the feed is new.
   absl::StatusOr<bool> Create(Topic::Consumer& consumer, const messaging::v1::CreateFeedRequest& request);
-  // Call these three after such a change. They do nothing for a consumer without a feed.
+  // Call these two after such a change. They do nothing for a consumer without a feed.
   void OnAppended();
-  void OnAdvanced(Topic::Consumer& consumer);
   void OnRewound(Topic::Consumer& consumer);
   // For the reply of a feed's actor, and for the reminder that follows an error in such a reply.
   void OnResponse(const actor::v1::Response& response);

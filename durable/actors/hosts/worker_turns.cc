@@ -57,9 +57,11 @@ absl::Status CheckDeclaration(const WorkerType& type, TurnServices& services) {
 
 absl::Status UnknownMethodError(const WorkerType& type, const std::string& actor, const std::string& method) {
   const auto name = [](std::string* out, const auto& message) { out->append(QuotedExcerpt(message.name())); };
-  return Undelivered(CallError::UNKNOWN_MESSAGE,
-                     absl::StrCat(actor, " has no message ", QuotedExcerpt(method), ": it accepts ",
-                                  absl::StrJoin(DescribePublicMethods(type), ", ", name)));
+  const std::string accepted = absl::StrJoin(DescribePublicMethods(type), ", ", name);
+  return Undelivered(
+      CallError::UNKNOWN_MESSAGE,
+      absl::StrCat(actor, " has no message ", QuotedExcerpt(method), ": it accepts ",
+                   accepted.empty() ? "only internal messages, such as the steps of workflows" : accepted));
 }
 
 absl::Status HandlerError(const InvocationResult::Turn& turn) {

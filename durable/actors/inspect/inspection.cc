@@ -93,7 +93,8 @@ actor::v1::DeadLetterInfo DescribeDeadLetter(const std::string& name, const pb::
   payload.set_size_bytes(static_cast<uint32_t>(call.protobuf().size() + call.json().size()));
   payload.set_protobuf(call.protobuf());
   // Clients parse this field, so a feed's data that is not JSON is shown as a string.
-  const bool is_text = TypeOfActor(letter.sender()) == kFeedActorType && !CheckJsonPayload(call).ok();
+  const bool is_text = TypeOfActor(letter.sender()) == kFeedActorType && call.has_json() &&
+                       (call.json().empty() || !CheckJsonPayload(call).ok());
   payload.set_json(is_text ? JsonStringOf(call.json()) : call.json());
   return info;
 }

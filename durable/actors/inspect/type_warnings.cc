@@ -1,7 +1,10 @@
 #include "durable/actors/inspect/type_warnings.h"
 
+#include <algorithm>
+#include <array>
 #include <cstddef>
 #include <iterator>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -50,16 +53,29 @@ std::vector<Problem> StallWarningsOf(const std::vector<pb::StalledWorker>& worke
   return warnings;
 }
 
-std::string StuckInboxRemedy(const std::string& type) {
+// docs/internals/workflows.md has the methods of a run.
+bool IsWorkflowType(const std::string& type, const HostDirectory& hosts) {
+  const std::optional<pb::TypeDeclaration> declared = hosts.catalog().Get(type);
+  return declared.has_value() && std::ranges::all_of(std::array{"start", "signal", "cancel"}, [&](const char* method) {
+           return std::ranges::count(declared->messages(), method, &actor::v1::MessageType::name) > 0;
+         });
+}
+
+std::string StuckInboxRemedy(const std::string& type, const HostDirectory& hosts) {
+  // A run's first message may be the outcome of a step. If that were skipped, the run would wait for it forever.
+  if (IsWorkflowType(type, hosts)) {
+    return absl::StrCat("run `troupe actor list ", type, " --attention` and `troupe workflow describe ", type,
+                        " ID`, and start the missing worker or deploy a fix");
+  }
   return absl::StrCat("run `troupe actor list ", type, " --attention` and fix the errors, or run `troupe actor skip ",
                       type, ":ID`");
 }
 
-Problem RetryWarningOf(const std::string& type, uint64_t messages) {
+Problem RetryWarningOf(const std::string& type, uint64_t messages, const HostDirectory& hosts) {
   return {.summary = absl::StrCat("the actor type ", type, " has ",
                                   Counted(messages, "message that has", "messages that have"),
                                   " been retried for over ", absl::ToInt64Minutes(kReportedRetryAge), " minutes"),
-          .remedy = StuckInboxRemedy(type)};
+          .remedy = StuckInboxRemedy(type, hosts)};
 }
 
 std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory& hosts) {
@@ -86,9 +102,9 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
     if (sum.blocked() > 0) {
       blocked.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.blocked(), "blocked inbox", "blocked inboxes")),
-           .remedy = StuckInboxRemedy(type)});
+           .remedy = StuckInboxRemedy(type, hosts)});
     }
-    if (sum.retrying() > 0) retrying.push_back(RetryWarningOf(type, sum.retrying()));
+    if (sum.retrying() > 0) retrying.push_back(RetryWarningOf(type, sum.retrying(), hosts));
     if (sum.unschedulable_reminders() > 0) {
       unschedulable.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.unschedulable_reminders(), "reminder", "reminders"),

@@ -94,6 +94,7 @@ Task<std::map<std::string, size_t>> CensusTaker::CountRows(std::string prefix, s
     const std::string type(TypeOfKey(after));
     if (seen[type] < most) continue;
     rows.capped = true;
+    if (prefix == kQueueRows) rows.by_type[type].inbox_capped = true;
     after = std::max(after, absl::StrCat(prefix, type, ";"));  // the character after the colon
   }
 }

@@ -29,12 +29,15 @@ Task<ClusterCounts> CountActorsOfCluster(Cluster& cluster, const VirtualRouter& 
   }
   // Only the shards of one map count, since a parent has the same actors as its children.
   const ShardMap map = router.shard_map();
+  int counted = 0;
   int complete = 0;
   for (const auto& [id, shard] : newest) {
     if (!map.IsLive(id)) continue;
     AddShardCounts(shard, counts.by_type);
+    counted += shard.counted() ? 1 : 0;
     complete += shard.complete() ? 1 : 0;
   }
+  counts.counted = counted == map.size();
   counts.complete = complete == map.size();
   co_return counts;
 }

@@ -17,6 +17,7 @@ class VirtualRouter;
 struct ClusterCounts {
   std::map<std::string, pb::TypeCounts> by_type;
   std::vector<pb::StalledWorker> stalled_workers;
+  bool counted = false;   // every shard has reported its counts, which may be capped
   bool complete = false;  // every shard was counted in full
 };
 

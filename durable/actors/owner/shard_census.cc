@@ -110,6 +110,10 @@ void ShardCensus::OnCounted(const Rows& before, const Rows& scanned) {
       current.suspended += sign * counts.suspended;
     }
   }
+  for (auto& [type, counts] : state_.rows.by_type) {
+    const auto found = scanned.by_type.find(type);
+    counts.inbox_capped = found != scanned.by_type.end() && found->second.inbox_capped;
+  }
   scanned_revision_ = scanned.revision;
   state_.rows.capped = scanned.capped;
   state_.counted = true;
@@ -126,10 +130,12 @@ pb::ShardCounts ShardCensus::Report(absl::Time now) const {
   report.set_term(term_);
   {
     MutexLock lock(mutex_);
+    report.set_counted(state_.counted);
     report.set_complete(state_.counted && !state_.rows.capped && !waiting_capped_);
     for (const auto& [type, rows] : state_.rows.by_type) {
       pb::TypeCounts& counts = types[type];
       counts.set_backlog(NotNegative(rows.inbox));
+      counts.set_backlog_capped(rows.inbox_capped);
       counts.set_dead_letters(NotNegative(rows.dead_letters));
       counts.set_suspended(NotNegative(rows.suspended));
     }
@@ -157,6 +163,7 @@ void AddShardCounts(const pb::ShardCounts& shard, std::map<std::string, pb::Type
   for (const pb::TypeCounts& part : shard.types()) {
     pb::TypeCounts& sum = by_type[part.type()];
     sum.set_backlog(sum.backlog() + part.backlog());
+    sum.set_backlog_capped(sum.backlog_capped() || part.backlog_capped());
     sum.set_dead_letters(sum.dead_letters() + part.dead_letters());
     sum.set_suspended(sum.suspended() + part.suspended());
     if (sum.flooded().empty()) sum.set_flooded(part.flooded());

@@ -40,6 +40,7 @@ class ShardCensus {
     int64_t inbox = 0;
     int64_t dead_letters = 0;
     int64_t suspended = 0;
+    bool inbox_capped = false;  // the last count has left out some of the queued messages
   };
   struct Rows {
     // Returns the counter of this key's type and kind; null if such rows are not counted.

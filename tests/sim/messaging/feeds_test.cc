@@ -77,10 +77,10 @@ TEST_F(FeedTest, EachMessageGoesToTheActorOfItsSubjectInOrder) {
   EXPECT_EQ(Feed("note"), "created: true");
   EXPECT_EQ(Feed("note"), "");
   EXPECT_EQ(Feed("add"), "ALREADY_EXISTS");
-  Append({{"a", "3"}, {"a", ""}});
+  Append({{"a", "3"}, {"a", "4"}});
   EXPECT_EQ(AwaitState("sink:a", "4"), "4");
   EXPECT_THAT(worker.notes,
-              ElementsAre("troupe.feed:t*c 1", "troupe.feed:t*c 2", "troupe.feed:t*c 3", "troupe.feed:t*c "));
+              ElementsAre("troupe.feed:t*c 1", "troupe.feed:t*c 2", "troupe.feed:t*c 3", "troupe.feed:t*c 4"));
   Append({{"", "5"}, {"no\nID", "6"}});
   EXPECT_EQ(AwaitState("sink:_", "2"), "2");
   EXPECT_TRUE(cluster_.Eventually([&] { return Consumer().next() == 7; }));
@@ -96,11 +96,11 @@ TEST_F(FeedTest, AnInvalidTargetIsRefused) {
 TEST_F(FeedTest, DataThatIsNotJsonBecomesADeadLetterWithoutATurn) {
   const FakeWorker& worker = Connect("n2", kSinks);
   Feed("add");
-  Append({{"a", "1"}, {"a", "{not json"}, {"a", "\xff"}, {"a", "2"}});
+  Append({{"a", "1"}, {"a", "{not json"}, {"a", "\xff"}, {"a", ""}, {"a", "2"}});
   EXPECT_EQ(AwaitState("sink:a", "3"), "3");
   EXPECT_EQ(worker.turns, 2);
   const std::vector<durable::pb::QueuedMessage> letters = cluster_.DeadLettersOf("sink:a").value();
-  ASSERT_EQ(letters.size(), 2);
+  ASSERT_EQ(letters.size(), 3);
   EXPECT_EQ(letters[0].error(), "the data of message 2 in the topic t is not JSON");
   EXPECT_EQ(letters[0].call().json(), "{not json");
   EXPECT_EQ(letters[1].call().protobuf(), "\xff");
@@ -155,6 +155,7 @@ TEST_F(FeedTest, ARewindDeliversAgainAndADeletionEndsTheFeed) {
   EXPECT_EQ(AwaitState("sink:a", "11"), "11");
   EXPECT_EQ(OnTopic(&DurableTopics::CommitCursor, "consumer: 'c' next: 2 rewind: true"), "cursor: 2");
   EXPECT_EQ(AwaitState("sink:a", "21"), "21");
+  EXPECT_EQ(OnTopic(&DurableTopics::CommitCursor, "consumer: 'c' next: 3"), "FAILED_PRECONDITION");
   EXPECT_EQ(OnTopic(&DurableTopics::DeleteConsumer, "consumer: 'c'"), "deleted: true");
   Append({{"a", "100"}});
   cluster_.RunFor(absl::Seconds(5));

@@ -107,6 +107,11 @@ TEST_F(LimiterScheduleTest, ACorrectedRateAppliesAtOnce) {
   EXPECT_EQ(SchedulePermit(limiter_, ThrottleOf(10, last.booking()), began_).wait_ms(), 950);
 }
 
+TEST_F(LimiterScheduleTest, AClockThatGoesBackCostsOneInterval) {
+  EXPECT_TRUE(SchedulePermit(limiter_, ThrottleOf(1), began_ + absl::Hours(24)).granted());
+  EXPECT_LE(SchedulePermit(limiter_, ThrottleOf(1), began_).wait_ms(), 1100);
+}
+
 TEST_F(LimiterScheduleTest, AMadeUpBookingDoesNotExceedTheRate) {
   EXPECT_TRUE(SchedulePermit(limiter_, ThrottleOf(1), began_).granted());
   for (const char* booking : {"0", "-9223372036854775808", "9223372036854775807", "x"}) {

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "absl/strings/str_replace.h"
 #include "absl/time/clock.h"
 #include "cluster/tls/tls_credentials.h"
 #include "cluster/tls/tls_stream.h"
@@ -113,10 +114,14 @@ void TlsContext::ReportFailedHandshake(const std::string& address, const absl::S
   if (failure_log_.Next() == LogLimit::Line::kHide) return;
   lock.Unlock();
   LOG_IF(WARNING, hidden > 0) << hidden << " more TLS handshakes failed and were not logged";
+  // A stream does not know which flag has named its CA.
+  const std::string reason = options_.own_ca
+                                 ? absl::StrReplaceAll(cause.message(), {{"--tls-ca", options_.port_flags + "-ca"}})
+                                 : std::string(cause.message());
   // A node that cancels a dial also closes the connection during the handshake.
   const bool closed = absl::IsUnavailable(cause);
-  LOG_IF(INFO, closed) << "the TLS handshake with " << address << " failed: " << cause.message();
-  LOG_IF(WARNING, !closed) << "the TLS handshake with " << address << " failed: " << cause.message();
+  LOG_IF(INFO, closed) << "the TLS handshake with " << address << " failed: " << reason;
+  LOG_IF(WARNING, !closed) << "the TLS handshake with " << address << " failed: " << reason;
 }
 
 }  // namespace troupe

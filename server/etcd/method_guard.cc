@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "kvstore/auth/token.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
 #include "kvstore/etcd/users/user_changes.h"
@@ -48,6 +49,13 @@ bool HasLostRange(const AuthUser& before, const AuthUser& now) {
 
 // After UNAVAILABLE, clients open their watches again, and only those in the lost range are then cancelled.
 constexpr EtcdError kRangeLost{absl::StatusCode::kUnavailable, "the user has lost a permission; open the stream again"};
+// Installers set the same password again. After this code, a client logs in again and resumes its watches and locks.
+constexpr EtcdError kLoginRevoked{absl::StatusCode::kUnavailable,
+                                  "the token of this password is revoked; log in again"};
+
+bool IsTokenOfPassword(const std::string& authorization, const AuthUser& user) {
+  return user.etcd.password.has_value() && TokenIdOf(BearerToken(authorization)) == user.etcd.password->token_id;
+}
 
 }  // namespace
 
@@ -206,7 +214,9 @@ std::optional<Principal> EtcdGuard::Recheck(Admitted& stream) const {
   const std::shared_ptr<const AuthUser> before = stream.user;
   if (principal.ok()) stream.user = principal->user;
   lock.Unlock();
-  if (!principal.ok()) {
+  if (principal.status() == kInvalidAuthToken() && IsTokenOfPassword(rpc.authorization(), *before)) {
+    stream.End(kLoginRevoked());
+  } else if (!principal.ok()) {
     stream.End(absl::IsUnavailable(principal.status()) && rpc.requires_leader() ? kNoLeader() : principal.status());
   } else if (principal->user == before) {
     return *principal;

@@ -35,7 +35,7 @@ class PasswordTest(AuthCase):
         watch = self.pg1.watch(key=b"/pg1/a")
         self.root.UserChangePassword(name="pg1", password="new")
         self.assertEqual(outcome(self.pg1.Put, key=b"/pg1/a"), INVALID_TOKEN)
-        self.assertEqual(outcome(watch.__next__), INVALID_TOKEN)
+        self.assertEqual(outcome(watch.__next__), etcd_users.LOGIN_REVOKED)
         self.assertEqual(outcome(self.anonymous.Authenticate, name="pg1", password=password_of("pg1")), LOGIN_FAILED)
         renewed = self.anonymous.with_token(self.anonymous.Authenticate(name="pg1", password="new").token)
         renewed.Put(key=b"/pg1/a")

@@ -156,6 +156,16 @@ class PasswordTest(AuthTest):
         self.add_tenant(root, "pg1", "--new-user-password=secret")
         self.assert_confined(root, pg1, "pg1")
 
+        # Installers set the same password at each run, which revokes the token of a running watch.
+        watch = self.spawn(*pg1.words("watch /pg1/w --rev=1"))
+        root.run("put /pg1/w before")
+        watch.await_output("before")
+        root.run("user passwd pg1 --interactive=false", stdin="secret\n")
+        self.nodes[0].await_log("audit denial: .*Watch/Watch")
+        root.run("put /pg1/w after")
+        watch.await_output("after")
+        root.run("del /pg1/w")
+
         # This is how the installers remove a tenant.
         self.assertEqual(root.run("del --prefix /pg1/"), "1\n")
         root.run("user delete pg1")

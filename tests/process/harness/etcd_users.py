@@ -23,6 +23,7 @@ ROLE_NOT_FOUND = ("FAILED_PRECONDITION", "etcdserver: role name not found")
 TOO_MANY_REQUESTS = ("RESOURCE_EXHAUSTED", "etcdserver: too many requests")
 CANNOT_DISABLE = ("FAILED_PRECONDITION", "etcdserver: authentication cannot be disabled while the nodes require TLS")
 RANGE_LOST = ("UNAVAILABLE", "etcdserver: the user has lost a permission; open the stream again")
+LOGIN_REVOKED = ("UNAVAILABLE", "etcdserver: the token of this password is revoked; log in again")
 WATCH_DENIED = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
 
 # Values for the field hashedPassword. Checking a password takes about 1 ms with the first, and 1 s with the second.

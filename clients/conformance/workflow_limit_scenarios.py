@@ -150,6 +150,14 @@ class WorkflowLimitTest(WorkflowScenario):
         self.assertEqual(self.result("b"), ["again"])
         self.assertEqual(tags(worker), ["last", "last", "again"])
 
+    def test_a_full_log_leaves_100_entries_to_compensate_and_never_fails_a_change(self) -> None:
+        worker = self.host_flow(self.peer)
+        markers = [changed(str(number)) for number in range(MAX_ENTRIES + 1)]
+        undo = [call("undo"), *markers[:97], call("last"), changed("unmarked"), call("never")]
+        self.start(*markers, call("never"), undo=undo)
+        self.assert_step_is_out_of_range()
+        self.assertEqual((tags(worker), len(self.state()["log"])), (["undo", "last"], MAX_ENTRIES + 100))
+
     def test_requests_beyond_the_bytes_of_one_turn_follow_in_further_turns(self) -> None:
         worker = self.host_flow(self.peer)
         self.block()

@@ -216,6 +216,17 @@ class WorkflowCancellationTest(WorkflowScenario):
             self.assertEqual(worker.event()["tag"], "undone")
             self.assertEqual(self.state(run)["log"][0]["error"]["code"], "CANCELLED")
 
+    def test_the_error_of_a_step_in_flight_takes_its_place(self) -> None:
+        worker = self.host_flow(self.peer)
+        self.block()
+        self.start(call("held", hold=self.name, fail=True), undo=[call("undo"), sleep(1), call("undone")])
+        self.await_step(worker, "started", "held")
+        self.cancel()
+        self.assertIn("cancel", self.state())
+        self.unblock()
+        self.assert_ends("failed", REFUSED, "refused")
+        self.assertEqual([worker.event()["tag"] for _ in range(2)], ["undo", "undone"])
+
     def test_a_step_in_flight_ends_first_and_the_function_may_recover(self) -> None:
         worker = self.host_flow(self.peer)
         self.block()

@@ -74,7 +74,17 @@ func (s *turnScope) throttle(ctx context.Context, limiter string, perSecond floa
 		return Errorf(codes.ResourceExhausted,
 			"the rate limit %q is reached, and only a durable actor's queued message can wait; retry in %v", limiter, wait)
 	}
-	return &throttledError{limiter, wait, response.Booking}
+	throttled := &throttledError{limiter, wait, response.Booking}
+	s.wait.Store(throttled)
+	return throttled
+}
+
+// checkThrottle ends the turn of a handler that has returned nil although its message has to wait.
+func (s *turnScope) checkThrottle() error {
+	if s == nil || s.wait.Load() == nil {
+		return nil
+	}
+	return s.wait.Load()
 }
 
 // throttledError ends the turn of a message that waits for a rate limit.

@@ -22,6 +22,8 @@ type turnScope struct {
 	ended   atomic.Bool
 	// The handler has called Throttle.
 	throttled atomic.Bool
+	// The message has to wait for its rate limit, even if the handler drops that error.
+	wait atomic.Pointer[throttledError]
 }
 
 // scopeOf gives nil outside a handler.

@@ -37,6 +37,21 @@ func TestThrottledMessagesWaitAndAsksFail(t *testing.T) {
 	})
 }
 
+func TestHandlerThatDropsTheErrorOfThrottleStillWaits(t *testing.T) {
+	f := fixture{t, troupetest.InProcess(t)}
+	f.Host(newType("account", scripts{"drop": func(ctx context.Context, turn *turn) error {
+		if turn.Throttle(ctx, "api", 1) == nil {
+			turn.State.Balance++
+		}
+		return nil
+	}}))
+	for range 3 {
+		f.equal(accounts.run.Tell(f.Context(), f.Client(), "a", "drop"), nil)
+	}
+	f.Advance(2 * time.Second)
+	f.equal(f.state("a").Balance, 3)
+}
+
 func TestThrottleRefusesBadArgumentsAndASecondLimit(t *testing.T) {
 	f := fixture{t, troupetest.InProcess(t)}
 	cases := scripts{

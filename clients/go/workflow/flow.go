@@ -41,6 +41,10 @@ type Flow struct {
 	// The index of the entry that the function makes next.
 	next   int
 	timeMs int64
+	// The function has been told that the log is full, so it may use the spare entries.
+	mayUseSpare bool
+	// The function has passed the call that it was waiting for when "cancel" arrived.
+	isPastCancel bool
 	// What the turn is to send, and whether a further turn must send more.
 	requests     []request
 	requestBytes int
@@ -82,7 +86,7 @@ func (f *Flow) Changed(name string) bool {
 	if log := f.state.Log; f.next < len(log) && (log[f.next].Kind != KindChanged || log[f.next].Name != name) {
 		return false
 	}
-	// A full log needs no marker, since no entry can follow that would make a later replay take the older code.
+	// Beyond the spare entries it needs no marker, since none can follow that would make a replay take the older code.
 	if index, isNew, err := f.advance(KindChanged, name); err == nil && isNew {
 		f.state.Log[index].DoneMs = f.nowMs
 	}
@@ -94,7 +98,9 @@ func (f *Flow) Changed(name string) bool {
 func (f *Flow) advance(kind Kind, name string) (index int, isNew bool, _ error) {
 	f.exitIfEnded()
 	index, made := f.next, entry{Kind: kind, Name: name}
-	if index >= maxLogEntries {
+	isLimited := kind != KindChanged && !f.mayUseSpare
+	if index >= maxLogEntries+spareLogEntries || (isLimited && index >= maxLogEntries) {
+		f.mayUseSpare = true
 		return 0, false, troupe.Errorf(codes.OutOfRange,
 			"%v would exceed the limit of %d entries in the log; use Restart in a long loop", &made, maxLogEntries)
 	}
@@ -156,6 +162,17 @@ func (f *Flow) awaitCall(index int) entry {
 	f.mutex.Lock()
 	defer f.mutex.Unlock()
 	f.exitIfEnded()
+	if s := f.state; s.cancelWaits() {
+		e := &s.Log[index]
+		if !e.done() && s.Cancel.Behind == nil {
+			s.Cancel.Behind = &index
+		}
+		f.isPastCancel = f.isPastCancel || (s.Cancel.Behind != nil && *s.Cancel.Behind == index)
+		if f.isPastCancel && e.Error != nil {
+			// The cancellation would otherwise stop the first call that compensates for this error.
+			s.Cancel = &cancellation{Replaced: true}
+		}
+	}
 	return f.await(index)
 }
 

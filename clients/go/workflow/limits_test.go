@@ -64,16 +64,35 @@ func TestFullLogIsAnErrorAfterWhichARestartContinues(t *testing.T) {
 		if input != "input" {
 			return input, nil
 		}
-		for count := 0; ; count++ {
+		for range 2000 {
 			if err := flow.Sleep(0); err != nil {
-				_, err = echo.Call(flow, "never")
-				return order.Restart(fmt.Sprint(count, flow.Changed("full"), err))
+				return "", err
 			}
 		}
+		isChanged := flow.Changed("full")
+		_, err := echo.Call(flow, "never")
+		return order.Restart(fmt.Sprint(isChanged, err))
 	})
-	f.expectResult(`2000 true troupe: OutOfRange: call "shop.echo" would exceed the limit of 2000 entries in the log; ` +
+	f.expectResult(`true troupe: OutOfRange: call "shop.echo" would exceed the limit of 2000 entries in the log; ` +
 		"use Restart in a long loop")
 	f.expectEchoes()
+}
+
+func TestFullLogLeaves100EntriesToCompensate(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		fillLog := func() (count int) {
+			for flow.Sleep(0) == nil {
+				count++
+			}
+			return count
+		}
+		count, isChanged := fillLog(), flow.Changed("a")
+		_, err := echo.Call(flow, "refund")
+		return fmt.Sprint(count, isChanged, fillLog(), flow.Changed("b"), fillLog()), err
+	})
+	f.expectResult("2000 true 98 true 0")
+	f.expectEchoes("refund")
+	f.equal(len(f.status().Log), 2100)
 }
 
 func TestFanOutBeyondOneTurn(t *testing.T) {

@@ -49,8 +49,9 @@ func (r Run[Input, Result]) Signal(ctx context.Context, name string, value any, 
 	return r.client.Tell(ctx, r.actor, signalMethod, signal{name, text}, options...)
 }
 
-// Cancel makes the function's current wait or its next call return ErrCancelled. A step in flight ends first. It does
-// nothing to a run that is finished, has not started, or was cancelled before.
+// Cancel makes the function's current wait or its next call return ErrCancelled. A step in flight ends first, and if
+// it fails, its error takes the place of ErrCancelled. Cancel does nothing to a run that is finished, has not started,
+// or was cancelled before.
 func (r Run[Input, Result]) Cancel(ctx context.Context) error {
 	return r.client.Tell(ctx, r.actor, cancelMethod, nil)
 }

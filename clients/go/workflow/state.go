@@ -14,6 +14,8 @@ import (
 const (
 	formatVersion = 1
 	maxLogEntries = 2000
+	// For a compensation, after the function has been told that the log is full.
+	spareLogEntries = 100
 	// Results and signals may fill a state this far. The rest leaves space to compensate.
 	maxFilledBytes = 768 << 10
 	// The node's limit.
@@ -87,6 +89,10 @@ type cancellation struct {
 	// These name the entry at which the function has got ErrCancelled. Index is nil until then.
 	Epoch int64 `json:"epoch,omitempty"`
 	Index *int  `json:"index,omitempty"`
+	// Until then, the index of the call that the function was waiting for when "cancel" arrived.
+	Behind *int `json:"behind,omitempty"`
+	// The function has got a step's error in place of ErrCancelled.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 func newState() state {
@@ -114,7 +120,9 @@ func (e *entry) String() string {
 
 func (s *state) beganMs() int64 { return cmp.Or(s.EpochMs, s.StartedMs) }
 
-func (s *state) cancelWaits() bool { return s.Cancel != nil && s.Cancel.Index == nil }
+func (s *state) cancelWaits() bool {
+	return s.Cancel != nil && s.Cancel.Index == nil && !s.Cancel.Replaced
+}
 
 func (s *state) cancelledAt(index int) bool {
 	return s.Cancel != nil && s.Cancel.Index != nil && s.Cancel.Epoch == s.Epoch && *s.Cancel.Index == index

@@ -68,7 +68,8 @@ func tooLong(what, step string, text json.RawMessage) string {
 }
 
 // Call runs the step and waits for its outcome. The step's error is a *troupe.Error that matches troupe.ErrApplication.
-// A cancellation does not interrupt the step: the next call or wait gets ErrCancelled.
+// A cancellation does not interrupt the step: the next call or wait gets ErrCancelled, unless the step fails, whose
+// error then takes its place.
 func (s Step[Arg, Result]) Call(flow *Flow, arg Arg) (none Result, _ error) {
 	handle, err := s.Start(flow, arg)
 	if err != nil {

@@ -101,6 +101,32 @@ func TestCancellationLetsAStepInFlightEnd(t *testing.T) {
 	f.expectEchoes("down", "undo down")
 }
 
+func TestErrorOfAStepInFlightTakesThePlaceOfTheCancellation(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		_, err := echo.Call(flow, "down")
+		_, refundErr := echo.Call(flow, "refund")
+		return "", errors.Join(err, refundErr, flow.Sleep(time.Second))
+	})
+	f.cancel()
+	f.Advance(2 * time.Hour)
+	f.expectFailure(codes.Unavailable, "down")
+	f.expectEchoes("refund")
+}
+
+func TestEarlierErrorDoesNotTakeThePlaceOfTheCancellation(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		for _, text := range []string{"refuse", "down", "never"} {
+			if _, err := echo.Call(flow, text); errors.Is(err, workflow.ErrCancelled) {
+				return "cancelled at " + text, nil
+			}
+		}
+		return "not cancelled", nil
+	})
+	f.cancel()
+	f.repair()
+	f.expectResult("cancelled at never")
+}
+
 func TestCancellationIsNotRepeatedAfterARestart(t *testing.T) {
 	f := started(t, func(flow *workflow.Flow, input string) (string, error) {
 		if err := flow.Sleep(day); err != nil && input == "input" {

@@ -1,6 +1,7 @@
 """ctx.throttle in the test kits, and a topic's feed. The cases on a node need TROUPE_NODE."""
 
 import asyncio
+import contextlib
 import datetime
 import logging
 import math
@@ -32,6 +33,14 @@ def job_worker(starts: list[datetime.datetime]) -> troupe.Worker:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(ctx.throttle("api", per_second=rate))
             starts.append(ctx.time)
+
+        async def unawaited(self, ctx: Context) -> None:
+            ctx.throttle("api", per_second=1)
+
+        def swallowing(self, ctx: Context) -> None:
+            with contextlib.suppress(Exception):
+                ctx.throttle("api", per_second=1)
+                starts.append(ctx.time)
 
         def named(self, ctx: Context, names: list[Any]) -> None:
             for name in names:
@@ -72,6 +81,15 @@ class LocalTest(unittest.TestCase):
         self.kit.host(job_worker(self.starts))
         self.kit.advance(60)
         self.assertEqual(self.seconds(), [0, 60, 61, 62])
+
+    def test_a_job_that_swallows_the_exception_still_waits(self) -> None:
+        for number in range(3):
+            self.kit.tell(f"job:{number}", "swallowing")
+        self.kit.advance(2)
+        self.assertEqual(self.seconds(), [0, 1, 2])
+
+    def test_a_call_that_is_not_awaited_fails_the_turn(self) -> None:
+        self.assertRaisesRegex(troupe.FailedPreconditionError, "await ctx.throttle", self.kit.ask, "job:1", "unawaited")
 
     def test_an_ask_cannot_wait_and_takes_no_permit(self) -> None:
         self.kit.ask("job:1", "plain", 1)

@@ -1,6 +1,7 @@
 """Workflows in the test kits. The cases on a node need TROUPE_NODE."""
 
 import asyncio
+import contextlib
 import dataclasses
 import datetime
 import decimal
@@ -260,6 +261,10 @@ class ReplayTest(WorkflowCase):
                 except BaseException:
                     continue
 
+        async def timed(flow: Flow) -> None:
+            async with asyncio.timeout(60):
+                await flow.sleep(1)
+
         bugs: dict[str, Callable[[Flow], Any]] = {
             "ZeroDivisionError": lambda flow: 1 / 0,
             "may await only the handles": lambda flow: asyncio.sleep(1),
@@ -270,6 +275,7 @@ class ReplayTest(WorkflowCase):
             "cannot use or await a client": lambda flow: closed.get("k"),
             "move the call into a step": lambda flow: closed.aio.get("k"),
             "group of exceptions": grouped,
+            "without asyncio.timeout": timed,
             "must not catch BaseException": swallowing,
         }
 
@@ -386,6 +392,40 @@ class CancellationTest(WorkflowCase):
         self.outage = False
         self.assertEqual((run.result(60), self.notes), ("undo recovered", ["undo recovered"]))
 
+    def test_the_error_of_a_step_that_it_waits_for_takes_its_place(self) -> None:
+        async def function(flow: Flow) -> None:
+            try:
+                for handle in [flow.call("s.flaky"), flow.call("s.refuse", "no stock")]:
+                    await handle
+            except troupe.TroupeError:
+                await flow.call("s.note", "refund")
+                await flow.sleep(1)
+                raise
+
+        self.outage = True
+        run = self.start(function)
+        run.cancel()
+        self.outage = False
+        self.assertRaisesRegex(troupe.NotFoundError, "no stock", run.result, 120)
+        self.assertEqual((run.status().status, self.notes), ("failed", ["refund"]))
+
+    def test_an_earlier_error_does_not_take_its_place_and_a_stopped_call_can_be_repeated(self) -> None:
+        async def function(flow: Flow) -> Any:
+            try:
+                await flow.call("s.refuse", "no stock")
+            except troupe.NotFoundError:
+                await flow.call("s.flaky")
+            try:
+                return await flow.call("s.note", "stopped")
+            except troupe.WorkflowCancelledError:
+                return await flow.call("s.note", "repeated")
+
+        self.outage = True
+        run = self.start(function)
+        run.cancel()
+        self.outage = False
+        self.assertEqual((run.result(60), self.notes), ("repeated", ["repeated"]))
+
     def test_it_is_not_raised_again_after_a_restart(self) -> None:
         async def function(flow: Flow, again: bool) -> Any:
             try:
@@ -465,6 +505,21 @@ class LimitTest(WorkflowCase):
                 flow.restart(str(full))
 
         self.assertRegex(self.start(function, "").result(), 'the step "s.note" exceeds the limit of 2,000 entries')
+
+    def test_a_full_log_leaves_100_entries_to_compensate_and_never_fails_a_change(self) -> None:
+        async def function(flow: Flow) -> list[Any]:
+            def fill() -> int:
+                count = 0
+                with contextlib.suppress(troupe.OutOfRangeError):
+                    while True:
+                        flow.sleep(0)
+                        count += 1
+                return count
+
+            return [fill(), flow.changed("a"), await flow.call("s.note", "refund"), fill(), flow.changed("b"), fill()]
+
+        run = self.start(function)
+        self.assertEqual((run.result(), len(run.status().log)), ([2000, True, "refund", 98, True, 0], 2100))
 
     def test_calls_beyond_one_turn_all_start_even_if_the_function_has_returned(self) -> None:
         async def function(flow: Flow) -> str:

@@ -9,7 +9,7 @@ from typing import Any
 
 from ._encoding import Duration
 from ._proto import actor_pb2, virtual_pb2
-from ._throttle import Limiter, acquire
+from ._throttle import Limiter, ThrottledError, acquire
 from .errors import ClosedError, FailedPreconditionError, UnknownOutcomeError
 
 # How long the loop may take to answer once an ask's time is up.
@@ -46,7 +46,8 @@ class Asks:
         self._loop = asyncio.get_running_loop()
         self._lock = threading.Lock()
         self._running: set[concurrent.futures.Future[Any]] = set()
-        self._ended = self._throttled = False
+        self._ended = self._throttled = self._limiter_answered = False
+        self._wait: ThrottledError | None = None
 
     def end(self) -> None:
         with self._lock:
@@ -67,7 +68,24 @@ class Asks:
             # A message has one booking, so each limit would make the message miss its time at the other.
             raise FailedPreconditionError("a turn can call ctx.throttle only once; for two limits, use two steps")
         budget = self._asker.budget(None)
-        return self._run(_Call("throttle", lambda: acquire(self._asker.limiter, request, budget), budget))
+        return self._run(_Call("throttle", lambda: self._acquire(request, budget), budget))
+
+    def check_throttle(self) -> None:
+        """Fails the turn of a handler that has returned without heeding its rate limit."""
+        if self._wait:
+            raise self._wait
+        if self._throttled and not self._limiter_answered:
+            raise FailedPreconditionError("the handler has not waited for its rate limit; write `await ctx.throttle`")
+
+    async def _acquire(self, request: virtual_pb2.ThrottleRequest, budget: float) -> None:
+        try:
+            await acquire(self._asker.limiter, request, budget)
+        except Exception as error:
+            self._limiter_answered = True
+            if isinstance(error, ThrottledError):
+                self._wait = error
+            raise
+        self._limiter_answered = True
 
     def _run(self, call: _Call) -> Any:
         try:

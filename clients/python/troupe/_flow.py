@@ -16,7 +16,7 @@ from ._encoding import BadValueError, Duration, to_seconds, to_text, to_time
 from ._failures import as_exception
 from ._shapes import ANY, Shape, shape_of
 from ._steps import Step
-from ._workflow_guard import running_workflow
+from ._workflow_guard import is_inside_timeout, running_workflow
 from ._workflow_state import (
     LATEST_MS,
     Entry,
@@ -36,6 +36,8 @@ from .errors import Code, OutOfRangeError, RetryLaterError, TroupeError, Workflo
 R = TypeVar("R")
 
 _MAX_ENTRIES = 2000
+# For a compensation, after the function has been told that the log is full.
+_SPARE_ENTRIES = 100
 _MAX_ARGUMENT_BYTES = 512 << 10
 # Each `await` in a `finally` block is ended by a further exception. This bounds a loop that catches them all.
 _MAX_UNWINDS = 1000
@@ -154,6 +156,10 @@ class Replay:
         # The number of entries that the function has made, and those that it has awaited.
         self._position = 0
         self._awaited: set[int] = set()
+        # It grows by the spare entries once the function has reached it.
+        self._entry_limit = _MAX_ENTRIES
+        # The function has passed the call that it was awaiting when `cancel` arrived.
+        self._is_past_cancel = False
         # Once this is set, the function is being unwound, and its calls do nothing.
         self._closed = False
         # Only a task that the function has left behind can await a handle after this.
@@ -206,7 +212,9 @@ class Replay:
         marker: Entry = {"kind": "changed", "name": name, "done_ms": self._now_ms}
         if self._closed or (self._position < len(self._log) and not _matches(self._log[self._position], marker)):
             return False
-        self._next(marker)
+        # Beyond the spare entries, none can follow that would make a later replay take the older code.
+        if self._position < _MAX_ENTRIES + _SPARE_ENTRIES:
+            self._next(marker)
         return True
 
     def after(self, duration: Duration, field: str) -> int:
@@ -221,16 +229,23 @@ class Replay:
         if self._closed:
             return False
         entry = self._log[index]
-        # A step in flight ends first, so that a compensation knows its result.
-        if "done_ms" not in entry and entry["kind"] != "call" and self._cancellation_is_due():
-            self._cancel(index, at_start=False)
+        if "done_ms" not in entry and self._cancellation_is_due():
+            if entry["kind"] == "call":
+                # A step in flight ends first, so that a compensation knows its result.
+                self._state["cancel"].setdefault("behind", index)
+            else:
+                self._cancel(index, at_start=False)
         return "done_ms" in entry
 
     def outcome(self, index: int, shape: Shape) -> Any:
         entry = self._log[index]
         self._awaited.add(index)
         self.time_ms = max(self.time_ms, entry["done_ms"])
+        self._is_past_cancel |= self._state.get("cancel", {}).get("behind") == index
         if "error" in entry:
+            if self._is_past_cancel and self._cancellation_is_due():
+                # The cancellation would otherwise stop the first call that compensates for this error.
+                self._state["cancel"] = {"replaced": True}
             raise error_from(entry["error"], is_cancellation=self._is_cancelled(index))
         if entry.get("timed_out"):
             return None
@@ -270,10 +285,10 @@ class Replay:
                 return error
             self._fault = self._fault or _as_bug(error)
             return None
-        if not self._closed and not isinstance(awaited, Handle):
+        if not self._closed and (not isinstance(awaited, Handle) or is_inside_timeout(coroutine)):
             self._fault = RuntimeError(
-                "a workflow may await only the handles of flow.call, flow.signal and flow.sleep, one at a time; "
-                "move other work into a step"
+                "a workflow may await only the handles of flow.call, flow.signal and flow.sleep, one at a time and "
+                "without asyncio.timeout; move other work into a step"
             )
         self._unwind(coroutine)
         return None
@@ -296,13 +311,14 @@ class Replay:
         if self._closed:
             return None
         index = self._position
-        if index < len(self._log):
-            if not _matches(self._log[index], wanted):
-                self._stop(self._mismatch(f"has {label_of(wanted)}"))
-        elif index >= _MAX_ENTRIES:
+        if index >= self._entry_limit and wanted["kind"] != "changed":
+            self._entry_limit = _MAX_ENTRIES + _SPARE_ENTRIES
             text = f"{label_of(wanted)} exceeds the limit of {_MAX_ENTRIES:,} entries in a run's log; use flow.restart"
             # It needs no entry, since each replay gets it at the same place.
             raise OutOfRangeError(text)
+        if index < len(self._log):
+            if not _matches(self._log[index], wanted):
+                self._stop(self._mismatch(f"has {label_of(wanted)}"))
         else:
             self._log.append(wanted)
             if wanted["kind"] != "changed" and self._cancellation_is_due():
@@ -322,7 +338,8 @@ class Replay:
         )
 
     def _cancellation_is_due(self) -> bool:
-        return self._state.get("cancel") == {}
+        cancel = self._state.get("cancel")
+        return cancel is not None and "index" not in cancel and "replaced" not in cancel
 
     def _is_cancelled(self, index: int) -> bool:
         cancel = self._state.get("cancel", {})

@@ -230,6 +230,8 @@ class _Invocation:
             finally:
                 # The thread of an abandoned method may still be running it.
                 context._returned = not context.cancelled
+        if self._asks:
+            self._asks.check_throttle()
 
         try:
             outcome = self._encode_result(turn.method, context, state, reply)

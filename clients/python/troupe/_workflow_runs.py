@@ -53,7 +53,8 @@ class AsyncWorkflowRun(Generic[S]):
     async def cancel(self, *, timeout: Duration | None = None) -> None:
         """Raises WorkflowCancelledError once in the function: at its current wait, or after the step that it awaits.
 
-        It does not wait for that, and does nothing to a run that is finished or has not started.
+        If that step fails, its error is raised instead. This call does not wait, and does nothing to a run that is
+        finished, has not started, or was cancelled before.
         """
         await self._actor.tell("cancel", timeout=timeout)
 

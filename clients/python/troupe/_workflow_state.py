@@ -41,8 +41,12 @@ class Signal(TypedDict):
 
 
 class Cancellation(TypedDict, total=False):
-    """It is empty until the cancellation has been raised, and then names the entry."""
+    """Once the cancellation has been raised, it has `replaced`, or names the entry by `epoch` and `index`."""
 
+    # Until then: the index of the call that the function was awaiting when `cancel` arrived.
+    behind: int
+    # A step's error was raised in its place.
+    replaced: bool
     epoch: int
     index: int
     # The function got the error when it made the entry, and not when it awaited it.

@@ -8,7 +8,7 @@ import { type CallChain, withChain } from "./call-chain.js";
 import type { Caller } from "./caller.js";
 import type { Client } from "./client.js";
 import { needsVersion } from "./cluster-version.js";
-import { checkingResult, codeNamed, invalid, TroupeError, UndecodableError } from "./errors.js";
+import { checkingResult, codeNamed, invalid, ThrottledError, TroupeError, UndecodableError } from "./errors.js";
 import type {
   Invocation,
   Invocation_Turn,
@@ -90,6 +90,10 @@ export class Turn implements JobContext<unknown>, Throttling {
   private readonly chain: CallChain;
   private returned = false;
   private throttled = false;
+  private throttleCall?: WatchedPromise<void>;
+  private limiterAnswered = false;
+  /** The message has to wait for its rate limit. */
+  private wait?: ThrottledError;
   private readonly afterReturn: (() => void)[] = [];
 
   constructor(
@@ -145,7 +149,9 @@ export class Turn implements JobContext<unknown>, Throttling {
     try {
       const argument = await argumentOf(this.type, this.message);
       this.signal.throwIfAborted();
-      return resultJson(await withChain(this.chain, () => handler(this, argument as never)), "reply");
+      const reply = await withChain(this.chain, () => handler(this, argument as never));
+      this.checkThrottle();
+      return resultJson(reply, "reply");
     } finally {
       this.returned = true;
       this.chain.actors = [];
@@ -180,11 +186,21 @@ export class Turn implements JobContext<unknown>, Throttling {
   }
 
   throttle(name: string, rate?: { perSecond: number }): Promise<void> {
-    return this.watched("a call of throttle", this.startThrottle(name, rate?.perSecond));
+    this.throttleCall = this.watched("a call of throttle", this.startThrottle(name, rate?.perSecond));
+    return this.throttleCall;
+  }
+
+  /** Fails the turn of a handler that has returned without heeding its rate limit. */
+  private checkThrottle(): void {
+    if (this.throttleCall && (!this.throttleCall.watched || (this.throttled && !this.limiterAnswered))) {
+      const message = "the handler has not waited for its rate limit; write `await context.throttle`";
+      throw new TroupeError("FAILED_PRECONDITION", message);
+    }
+    if (this.wait) throw this.wait;
   }
 
   // A handler that starts several calls awaits them one by one, or not at all once the first has failed.
-  private watched<T>(what: string, call: Promise<T>): Promise<T> {
+  private watched<T>(what: string, call: Promise<T>): WatchedPromise<T> {
     const promise = WatchedPromise.of(call, (error) => {
       const report = () => {
         if (!promise.watched) this.host.log(`${this.site} has not awaited ${what} that failed`, error);
@@ -205,7 +221,14 @@ export class Turn implements JobContext<unknown>, Throttling {
     }
     this.throttled = true;
     const caller = this.host.caller.withTrace(this.traceparent);
-    await throttle(caller, { limiter, perSecond, booking: this.message.booking }, this.signal);
+    try {
+      await throttle(caller, { limiter, perSecond, booking: this.message.booking }, this.signal);
+    } catch (error) {
+      if (error instanceof ThrottledError) this.wait = error;
+      throw error;
+    } finally {
+      this.limiterAnswered = true;
+    }
   }
 
   private async startAsk<Reply>(actor: string, method: string, argument: unknown, given: AskOptions): Promise<Reply> {

@@ -29,6 +29,8 @@ export interface StepRequest {
 }
 
 const MAX_ENTRIES = 2000;
+/** For a compensation, after the function has been told that the log is full. */
+const SPARE_ENTRIES = 100;
 const MAX_REQUESTS = 300;
 const MAX_REQUEST_BYTES = 512 << 10;
 // A node's limit of 512 KiB also counts the names in a message.
@@ -37,7 +39,7 @@ const MAX_IDLE_MICROTASKS = 10_000;
 const GROUP_NAME = /^[\w.-]{1,100}$/;
 const CANCELLED = storedError("CANCELLED", "the run was cancelled");
 
-/** The function may catch this, and restart. */
+/** The function may catch this, and compensate or restart. */
 class LogFullError extends TroupeError {}
 
 // Each is a new one, because a shared promise would keep the callbacks of all passes in memory.
@@ -56,6 +58,10 @@ export class Replay implements Flow {
   private requestBytes = 0;
   /** The index of the function's next entry. */
   private position = 0;
+  /** It grows by the spare entries once the function has reached it. */
+  private entryLimit = MAX_ENTRIES;
+  /** The function has passed the call that it was awaiting when `cancel` arrived. */
+  private isPastCancel = false;
   private idleMicrotasks = 0;
   private ending?: Ending;
 
@@ -119,7 +125,8 @@ export class Replay implements Flow {
       checkName("a change marker's name", name, MAX_NAME_BYTES);
       const logged = this.state.log[this.position];
       if (logged && (logged.kind !== "changed" || logged.name !== name)) return false;
-      this.next({ kind: "changed", name, done_ms: this.nowMs });
+      // Beyond the spare entries, none can follow that would make a later pass take the older code.
+      if (this.position < MAX_ENTRIES + SPARE_ENTRIES) this.next({ kind: "changed", name, done_ms: this.nowMs });
       return true;
     });
     return isMarked ?? false;
@@ -162,13 +169,14 @@ export class Replay implements Flow {
   private next(entry: LogEntry): LogEntry {
     const { log } = this.state;
     const index = this.position;
+    if (index >= this.entryLimit && entry.kind !== "changed") {
+      this.entryLimit = MAX_ENTRIES + SPARE_ENTRIES;
+      const cause = `${describeEntry(entry)} would exceed the log's limit of ${MAX_ENTRIES} entries`;
+      throw new LogFullError("OUT_OF_RANGE", `${cause}; use flow.restart, which empties the log`);
+    }
     const logged = log[index];
     if (logged && (logged.kind !== entry.kind || logged.name !== entry.name)) {
       throw nondeterminism(`${this.unreached ?? ""}, but the code has ${describeEntry(entry)}`);
-    }
-    if (!logged && index >= MAX_ENTRIES) {
-      const cause = `${describeEntry(entry)} would exceed the log's limit of ${MAX_ENTRIES} entries`;
-      throw new LogFullError("OUT_OF_RANGE", `${cause}; use flow.restart, which empties the log`);
     }
     this.position++;
     if (logged) return logged;
@@ -182,11 +190,16 @@ export class Replay implements Flow {
     this.idleMicrotasks = 0;
     // A step in flight ends first, so that the function knows what to compensate.
     if (isOpenWait(entry)) this.raiseCancellation(entry, index, "await");
+    const pending = this.state.cancel?.raised ? undefined : this.state.cancel;
     if (entry.done_ms === undefined) {
+      if (pending) pending.behind ??= index;
       this.end({ kind: "waiting" });
       return never();
     }
     this.timeMs = Math.max(this.timeMs, entry.done_ms);
+    this.isPastCancel ||= pending?.behind === index;
+    // The cancellation would otherwise stop the first call that compensates for this error.
+    if (entry.error && pending && this.isPastCancel) this.state.cancel = { raised: "replaced" };
     if (entry.error) throw entry.kind === "call" ? errorOf(entry.error) : this.cancellation(entry);
     return copyOf(entry.result);
   }

@@ -74,7 +74,10 @@ export class WorkflowRun<Input = unknown, Result = unknown> {
     await this.actor.tell("signal", { name, value }, options);
   }
 
-  /** Makes the function's current wait or next call throw a WorkflowCancelledError, once. A running step ends first. */
+  /**
+   * Makes the function's current wait or next call throw a WorkflowCancelledError, once. A step that the function
+   * awaits ends first. If that fails, its error is thrown instead.
+   */
   async cancel(options: CallOptions = {}): Promise<void> {
     await this.actor.tell("cancel", undefined, options);
   }

@@ -19,12 +19,14 @@ export interface LogEntry {
   timed_out?: true;
 }
 
-/** It is empty until the cancellation has been raised. Then it names the entry. */
 export interface Cancellation {
+  /** Until it is raised: the index of the call that the function was awaiting when `cancel` arrived. */
+  behind?: number;
+  /** These two name the entry at which it was thrown. */
   epoch?: number;
   index?: number;
-  /** Whether it was thrown by the call that made the entry, or when the function awaited the entry. */
-  raised?: "call" | "await";
+  /** It was thrown by the call that made the entry, or when the entry was awaited, or a step's error took its place. */
+  raised?: "call" | "await" | "replaced";
 }
 
 export interface RunState {

@@ -16,6 +16,14 @@ const job = durableActor({
       for (const [name, perSecond] of limits.slice(1)) await context.throttle(name, { perSecond });
       runs.push({ timeMs: context.timeMs, attempt: context.attempt });
     },
+    swallow: (context) =>
+      context.throttle("api", { perSecond: 1 }).then(
+        () => runs.push({ timeMs: context.timeMs, attempt: context.attempt }),
+        () => 0,
+      ),
+    forget(context) {
+      void context.throttle("api", { perSecond: 1 });
+    },
   },
 });
 
@@ -39,6 +47,15 @@ test("queued messages keep the rate without using attempts, also after an outage
   const expected = [0, 50, 100, 10_000, 10_050, 10_100].map((timeMs) => ({ timeMs, attempt: 1 }));
   assert.deepEqual(runs, expected);
   assert.deepEqual(logged, []);
+});
+
+test("a handler that swallows the error still waits, and one that does not await the call fails", async (t) => {
+  const { kit } = await start(t);
+  for (let i = 0; i < 3; i++) await kit.client.actor(job, `${i}`).tell("swallow");
+  await kit.advance(2000);
+  const expected = [0, 1000, 2000].map((timeMs) => ({ timeMs, attempt: 1 }));
+  assert.deepEqual(runs, expected);
+  await assert.rejects(kit.client.actor(job, "1").ask("forget"), { message: /await context.throttle/ });
 });
 
 test("an ask cannot wait, and uses up no permit", async (t) => {

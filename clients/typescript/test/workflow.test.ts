@@ -257,6 +257,23 @@ test("a step in flight ends before the cancellation, which stops the next calls"
   assert.deepEqual(effects, ["refund"]);
 });
 
+test("the error of a step that a cancellation waits for takes its place, but an earlier error does not", async (t) => {
+  const { kit, run } = await start(t, async (flow, input) => {
+    const refused = flow.call(shop, "refuse");
+    if (input === "earlier") await refused.catch(() => undefined);
+    await flow.call(shop, "slow", 1000);
+    if (input !== "earlier") await refused.catch(() => undefined);
+    return flow.call(shop, "act", "refund");
+  });
+  const earlier = kit.client.workflow("w", "2");
+  await earlier.start("earlier");
+  await kit.settle();
+  for (const each of [run, earlier]) await each.cancel();
+  await kit.advance(1000);
+  assert.equal(await run.result(), "refund");
+  await assert.rejects(earlier.result(), { code: "CANCELLED" });
+});
+
 test("a result or signal that would overfill the state is refused, and there is space to compensate", async (t) => {
   const { kit, run, status } = await start(t, async (flow) => {
     try {
@@ -298,6 +315,23 @@ test("the entry after the 2,000th fails, and the function may restart", async (t
     }
   });
   assert.match(String(await run.result()), /the step "shop.act" would exceed the log's limit of 2000/);
+});
+
+test("a full log leaves 100 entries to compensate, and never fails a change", async (t) => {
+  const { run, status } = await start(t, async (flow) => {
+    const fill = () => {
+      for (let count = 0; ; count++) {
+        try {
+          void flow.sleep(DAY);
+        } catch {
+          return count;
+        }
+      }
+    };
+    return [fill(), flow.changed("a"), await flow.call(shop, "act", "refund"), fill(), flow.changed("b"), fill()];
+  });
+  assert.deepEqual(await run.result(), [2000, true, "refund", 98, true, 0]);
+  assert.equal((await status()).log.length, 2100);
 });
 
 test("steps beyond one turn's count or bytes are sent later, even if the function has returned", async (t) => {

@@ -69,7 +69,7 @@ void AddFeedWarnings(const LagReport& report, std::vector<Problem>& warnings) {
                                                 Quoted(feed.topic), " is paused: ", feed.reason),
                         .remedy =
                             "start or add workers that have the feed's type and method, and it resumes by itself; "
-                            "if it is unused, run `troupe topic delete-consumer TOPIC CONSUMER`"});
+                            "to end the feed, run `troupe topic delete-consumer TOPIC CONSUMER`"});
   }
   if (const uint64_t others = report.paused_feed_count - report.paused_feeds.size(); others > 0) {
     warnings.push_back({.summary = Counted(others, "more feed is", "more feeds are") + " paused",

@@ -29,13 +29,10 @@ std::string RemedyForUnreadable(const std::string& key) {
   if (key.starts_with(kUserKeyPrefix) && IsUserName(name)) {
     return "run `troupe auth user remove " + UserArgument(name) + "`, or add the user again";
   }
-  if (key.starts_with(kRoleKeyPrefix) && IsEtcdRoleName(name))
-    return "run `troupe auth role remove " + UserArgument(name) + "`";
-  if (IsAuthName(name)) {
-    if (key.starts_with(kRoleKeyPrefix))
-      return "run `troupe auth role remove " + name + "` once no user has it, or add the role again";
-    if (key.starts_with(kTokenKeyPrefix)) return "run `troupe auth token revoke " + name + "`";
+  if (key.starts_with(kRoleKeyPrefix) && (IsAuthName(name) || IsEtcdRoleName(name))) {
+    return "run `troupe auth role remove " + UserArgument(name) + "` once no user has it, or add the role again";
   }
+  if (key.starts_with(kTokenKeyPrefix) && IsAuthName(name)) return "run `troupe auth token revoke " + name + "`";
   return "this release does not know the row; check that all nodes run the same one";
 }
 

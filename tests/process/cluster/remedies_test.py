@@ -19,6 +19,7 @@ import urllib.request
 
 import claims
 import etcd_api
+import etcd_users
 import grpc
 import node
 import openssl_ca
@@ -41,6 +42,19 @@ class Book:
 
     def misspell(self, ctx):
         ctx.send("bok:a", "add")
+"""
+
+ORDER_WORKFLOW = """
+@worker.workflow("order")
+async def place(flow, _):
+    await flow.signal("go")
+    return await flow.call("shop.ship")
+"""
+
+SHOP_STEPS = """
+@worker.steps("shop")
+def ship(ctx):
+    return "shipped"
 """
 
 
@@ -416,6 +430,15 @@ class ActorTest(remedies.RemedyTest):
             self.follow(ID="a")
         self.await_state("[1]")
 
+    def test_a_run_whose_step_has_never_had_a_worker(self):
+        python_worker.start(self, self.n1, ORDER_WORKFLOW)
+        self.troupe("-c", "workflow start order a; workflow signal order a go true")
+        with self.remedy("start the missing worker"):
+            self.assertIn("order:a", self.follow())
+            self.assertIn("shop", self.follow(ID="a"))
+            python_worker.start(self, self.n1, SHOP_STEPS)
+        self.assertIn("shipped", self.troupe("workflow", "describe", "order", "a", "--wait"))
+
     def test_a_dead_letter(self):
         faulty = self.host(entry="1 / 0")
         self.troupe("tell", "book:a", "add")
@@ -461,6 +484,16 @@ class TopicTest(remedies.RemedyTest):
             self.follow(TOPIC="log", CONSUMER="c0", POSITION="end")
             self.follow(TOPIC="log", CONSUMER="c1")
 
+    def test_paused_feeds(self):
+        self.create_topic(consumers=1, messages=1)
+        self.troupe("-c", ";".join(f"topic feed log f{i} --to=book --method=add" for i in range(6)))
+        with self.remedy("to see why"):
+            self.assertIn("log", self.follow())
+            self.assertIn("declared the actor type book", self.follow(TOPIC="log"))
+            self.troupe("-c", ";".join(f"topic delete-consumer log f{i}" for i in range(1, 6)))
+        with self.remedy("to end the feed, run"):
+            self.follow(TOPIC="log", CONSUMER="f0")
+
     def test_many_consumers(self):
         self.create_topic(consumers=800, messages=1)
         with self.remedy("delete the unused ones with"):
@@ -476,6 +509,13 @@ class KeyspaceTest(remedies.RemedyTest):
         client.Put(key=b"a", value=bytes(85_000))
         with self.remedy("troupe keyspace set "):
             self.follow()
+
+    def test_only_etcds_port_is_protected(self):
+        root = etcd_users.enable_auth(etcd_api.connect(self, self.add_node("--shards=1", etcd_api.LISTEN)))
+        with self.remedy("keep those ports behind a firewall"):
+            self.assertIn("--tls-ca", self.follow())
+            # That help is the remedy's only command. The warning also ends when no port claims to be protected.
+            root.AuthDisable()
 
     def test_a_keyspace_that_an_import_has_left_closed(self):
         stub = keyspace_pb2_grpc.KeyspaceServiceStub(self.add_node("--shards=1").channel)

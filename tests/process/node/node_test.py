@@ -97,6 +97,11 @@ class FlagTest(ProcessTest):
             ("peer-transport", "grpc", "default"),
             ("keep-cluster", "", "default"),
             ("etcd-advertise", "", "default"),
+            ("etcd-tls-cert", "", "default"),
+            ("etcd-tls-key", "", "default"),
+            ("etcd-tls-ca", "", "default"),
+            ("http-tls-cert", "", "default"),
+            ("http-tls-key", "", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):

@@ -104,6 +104,10 @@ void FakeWorker::Continue(const std::shared_ptr<Run>& run) {
   } else if (turn.method() == "reject") {
     done.set_code(static_cast<int>(absl::StatusCode::kUnavailable));
     done.set_no_retry(true);
+  } else if (turn.method() == "throttle") {
+    done.set_code(static_cast<int>(absl::StatusCode::kUnavailable));
+    done.set_retry_after_ms(static_cast<uint32_t>(std::stoul(turn.json())));
+    done.set_booking("b");
   } else if (turn.method() == "note") {
     notes.push_back(absl::StrCat(turn.sender(), " ", turn.json()));
     if (durable_types_.contains(TypeOfActor(run->invocation.actor()))) {

@@ -24,7 +24,8 @@ inline constexpr char kTally[] = R"(types { name: "tally" durable: true idle_tim
 
 // Its state is a number. "get" reads it. "script" and "peek" take the turn's result in text format. "sleep" and "crash"
 // take milliseconds, after which the first adds 1 and the second kills the worker. "note" records its message, and adds
-// 1 if the actor is durable. "reject" fails for good. Any other method adds its argument.
+// 1 if the actor is durable. "reject" fails for good, and "throttle" always waits its milliseconds for a rate limit.
+// Any other method adds its argument.
 //
 // If it declares no concurrency, it acts like a worker of release 0.3.
 class FakeWorker final : public ClientSink, public std::enable_shared_from_this<FakeWorker> {

@@ -22,7 +22,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 constexpr char kSinks[] = R"(concurrency: 8 types { name: "sink" durable: true methods { name: "add" }
-    methods { name: "note" } methods { name: "script" } methods { name: "hidden" internal: true } })";
+    methods { name: "note" } methods { name: "throttle" } methods { name: "hidden" internal: true } })";
 
 class FeedTest : public OperationsFixture {
  protected:
@@ -120,7 +120,7 @@ TEST_F(FeedTest, TheLargestMessagesAreDelivered) {
 
 TEST_F(FeedTest, ASubjectWithAFullInboxHoldsUpNeitherOthersNorAppends) {
   Connect("n2", kSinks);
-  Tell(MethodCall("sink:stuck", "script", "code: 14 retry_after_ms: 3600000"));
+  ASSERT_EQ(Tell(MethodCall("sink:stuck", "throttle", "3600000")), "accepted");
   Feed("add");
   for (int i = 0; i < 15; ++i) {
     Append(Records(100, {"stuck", "1"}));

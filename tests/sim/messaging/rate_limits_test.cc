@@ -153,9 +153,10 @@ TEST_F(RateLimitTest, AnInvalidArgumentIsNamed) {
 }
 
 TEST_F(RateLimitTest, AWaitingMessageKeepsItsBookingAndDoesNotCountAsFailing) {
-  const FakeWorker& worker = Connect("n2");
+  const FakeWorker& worker = Connect("n2", R"(concurrency: 1 types { name: "tally" durable: true methods { name: "add" }
+      methods { name: "throttle" } methods { name: "get" read_only: true } })");
   Call("tally:a", "add", "1");
-  Tell(MethodCall("tally:a", "script", "code: 14 retry_after_ms: 2000 booking: 'b'"));
+  ASSERT_EQ(Tell(MethodCall("tally:a", "throttle", "2000")), "accepted");
   ASSERT_TRUE(cluster_.Eventually([&] { return worker.bookings.size() == 3; }));
   EXPECT_THAT(worker.bookings, ElementsAre(std::nullopt, "", "b"));
   EXPECT_EQ(Call("tally:a", "get"), "1") << "an ask passes the waiting message";

@@ -48,7 +48,7 @@ class PermitSchedule {
     if (const std::optional<absl::Time> booked = BookedTime(request.booking())) {
       const absl::Time start = std::max(*booked, next_start());
       if (start - now_ <= kMaxPermitSleep) return Grant(start);
-      if (start - *booked <= interval() + kMaxPermitLateness) return WaitUntil(start, *booked);
+      if (start - *booked <= interval() + kMaxPermitLateness) return WaitUntil(start, booked);
     }
     const absl::Time start = next_free();
     if (start - now_ <= kMaxPermitSleep) return Grant(start);

@@ -191,11 +191,13 @@ void AuthService::ReadRows(Duration timeout, Done<AuthRows> done) {
 
 void AuthService::ReadRowsShared(SharedReader reader) {
   ReleasableMutexLock lock(mutex_);
-  const bool full = readers_.size() >= kMaxSharedReaders;
-  if (!full) readers_.push_back(std::move(reader));
-  const bool begins = !full && !std::exchange(reading_, true);
+  if (readers_.size() >= kMaxSharedReaders) {
+    lock.Unlock();
+    return reader(absl::ResourceExhaustedError("too many reads of users are waiting; retry"));
+  }
+  readers_.push_back(std::move(reader));
+  const bool begins = !std::exchange(reading_, true);
   lock.Unlock();
-  if (full) return reader(absl::ResourceExhaustedError("too many reads of users are waiting; retry"));
   if (begins) ReadForWaitingReaders();
 }
 

@@ -218,11 +218,9 @@ std::optional<Principal> EtcdGuard::Recheck(Admitted& stream) const {
     stream.End(kLoginRevoked());
   } else if (!principal.ok()) {
     stream.End(absl::IsUnavailable(principal.status()) && rpc.requires_leader() ? kNoLeader() : principal.status());
-  } else if (principal->user == before) {
-    return *principal;
   } else if (KeyspaceOfUser(*principal->user) != KeyspaceOfUser(*before)) {
     stream.End(kPermissionDenied());
-  } else if (HasLostRange(*before, *principal->user)) {
+  } else if (principal->user != before && HasLostRange(*before, *principal->user)) {
     stream.End(kRangeLost());
   } else {
     return *principal;

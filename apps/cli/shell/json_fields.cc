@@ -39,6 +39,7 @@ absl::Status CheckNoNul(std::string_view text) {
 
 // Ignores all of the parser's events but an error.
 struct SyntaxChecker : nlohmann::detail::json_sax_acceptor<nlohmann::json> {
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): the parser calls it through a template
   bool parse_error(size_t byte, const std::string&, const nlohmann::json::exception& error) {
     status = SyntaxError(byte, CauseOf(error));
     return false;
@@ -233,7 +234,7 @@ const char* JsonTypeName(JsonType type) {
 }
 
 absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, const JsonLimits& limits) {
-  if (const absl::Status status = CheckNoNul(text); !status.ok()) return status;
+  if (absl::Status status = CheckNoNul(text); !status.ok()) return status;
   FieldCollector collector(limits);
   nlohmann::json::sax_parse(text, &collector);
   return collector.Finish();

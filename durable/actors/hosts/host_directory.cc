@@ -146,7 +146,7 @@ HostDirectory::TypeHosts HostDirectory::Resolve(std::string_view type) const {
   }
   // On durability, a live host overrules the declarations and the catalog, which overrule an unreachable host.
   if (live_durable.has_value()) {
-    hosts.durable = *live_durable;
+    hosts.durable = live_durable;
   } else if (declared || catalog_.Contains(type)) {
     hosts.durable = true;
   }

@@ -83,17 +83,15 @@ void PasswordChecker::Enqueue(const std::string& address, Job job) {
   const size_t of_address = waiting_.contains(address) ? waiting_.at(address).size() : 0;
   kWaitingLogins.Report(waiting_count_, kMaxWaiting);
   kWaitingLogins.Report(of_address, kMaxWaitingOfAddress);
-  absl::Status refusal;
-  if (closed_) {
-    refusal = CheckerClosed();
-  } else if ((waiting_count_ >= kMaxWaiting && address != kAddressOfNewPasswords) ||
-             of_address >= kMaxWaitingOfAddress) {
-    refusal = kTooManyRequests();
-  } else if (busy_threads_ < kHashingThreads && executor_.RunInBackground([this] { RunJobs(); })) {
+  const bool full =
+      (waiting_count_ >= kMaxWaiting && address != kAddressOfNewPasswords) || of_address >= kMaxWaitingOfAddress;
+  if (!closed_ && !full && busy_threads_ < kHashingThreads && executor_.RunInBackground([this] { RunJobs(); })) {
     ++busy_threads_;
-  } else if (busy_threads_ == 0) {
-    refusal = kTooManyRequests();  // the executor has refused, so no thread would ever take the job
   }
+  absl::Status refusal;
+  // If the executor has refused the first thread, none would ever take the job.
+  if (full || busy_threads_ == 0) refusal = kTooManyRequests();
+  if (closed_) refusal = CheckerClosed();
   if (!refusal.ok()) {
     lock.Unlock();
     return job.done(refusal);

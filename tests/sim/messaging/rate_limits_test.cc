@@ -7,11 +7,11 @@
 #include <cstddef>
 #include <map>
 #include <optional>
-#include <random>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "actor/base/random.h"
 #include "durable/messaging/limiter_schedule.h"
 #include "durable/messaging/rate_limiters.h"
 #include "tests/sim/actors/operations_fixture.h"
@@ -41,7 +41,7 @@ class LimiterScheduleTest : public testing::Test {
 
   // All jobs arrive at once, return up to 40 ms late, and none runs during the outage.
   Campaign RunJobs(int jobs, double per_second, Duration outage_from, Duration outage) {
-    std::mt19937 random(1);
+    Random random(1);
     std::multimap<absl::Time, std::string> bookings;
     for (int i = 0; i < jobs; ++i) bookings.emplace(began_, "");
     Campaign campaign;
@@ -55,7 +55,7 @@ class LimiterScheduleTest : public testing::Test {
         EXPECT_LE(wait, kMaxPermitSleep);
         campaign.starts.push_back(now + wait);
       } else {
-        const Duration pause = std::max(wait, kMinReminderInterval) + absl::Milliseconds(random() % 40);
+        const Duration pause = std::max(wait, kMinReminderInterval) + absl::Milliseconds(random.Next() % 40);
         bookings.emplace(now + pause, response.booking());
       }
     }

@@ -17,11 +17,12 @@ Each result is the median of the runs, with minimum and maximum. noise is the CP
 percent of one core. Each run's result is printed on stderr as it is measured.
 
 --json              JSON lines instead of the table
---seconds=N         the length of a run (default 1.5)
---runs=N            timed runs of each side (default 5); for stall, the stalled subscribers, at most 8
+--seconds=N         the length of a run (default 1.5); for feed, 6,000 messages for each second
+--runs=N            timed runs of each side (default 5); for stall, the stalled subscribers, at most 8; sleeping has one
 --quick             one run of 0.3 s, as a smoke test; compares with peers only if --peers is given
---only=NAME[,NAME]  any of pubsub_1,pubsub_32,topic,appends,pool,actor,workflow,go,stall,tracing; or
-                    stores,python, which run only if named, and which ./run bench overview prints as a table
+--only=NAME[,NAME]  any of pubsub_1,pubsub_32,topic,appends,pool,actor,workflow,sleeping,feed,go,stall,tracing; or
+                    stores,python, which run only if named, and which ./run bench overview prints as a table.
+                    sleeping is a node's memory with sleeping workflow runs, and feed compares a feed with tells
 --etcd=PATH         stores, python: the etcd server to compare with, or "off" (default: the one among the peers)
 --peers=DIR         the peers and the SDKs' programs (./run bench installs them in .troupe/peers)
 --programs=DIR      troupe-node and troupe-bench (default bazel-bin/apps)

@@ -64,8 +64,13 @@ func idleSeconds() float64 {
 }
 
 // residentMiB leaves out mapped files, such as the program itself.
-func residentMiB(pid int) (float64, error) {
-	line, found := lineAfter(readProc("%d/status", pid), "RssAnon")
+func residentMiB(pid int) (float64, error) { return memoryMiB(pid, "RssAnon") }
+
+// peakResidentMiB includes mapped files.
+func peakResidentMiB(pid int) (float64, error) { return memoryMiB(pid, "VmHWM") }
+
+func memoryMiB(pid int, label string) (float64, error) {
+	line, found := lineAfter(readProc("%d/status", pid), label)
 	if !found {
 		return 0, fmt.Errorf("cannot read the memory of process %d", pid)
 	}

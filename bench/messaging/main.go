@@ -32,6 +32,8 @@ var messagingParts = []part{
 	{"pool", measurePool},
 	{"actor", measureActor},
 	{"workflow", measureWorkflow},
+	{"sleeping", measureSleeping},
+	{"feed", measureFeed},
 	{"go", measureGoSDK},
 	{"stall", measureStall},
 	{"tracing", measureTracing},

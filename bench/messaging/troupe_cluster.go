@@ -77,6 +77,19 @@ func (c *troupeCluster) connect(endpoints ...string) (*troupe.Client, error) {
 	return client, err
 }
 
+// host runs a worker in this process, with connections of its own, until the part ends.
+func (c *troupeCluster) host(ctx context.Context, types ...troupe.Hostable) error {
+	client, err := c.connect(c.endpoints...)
+	if err != nil {
+		return err
+	}
+	worker, err := client.Host(ctx, types...)
+	if err == nil {
+		c.bench.atEnd(worker.Close)
+	}
+	return err
+}
+
 // metric takes the name of a series with its labels.
 func (c *troupeCluster) metric(ctx context.Context, node int, series string) (float64, error) {
 	content, err := fetch(ctx, c.consoles[node]+"metrics", "")

@@ -13,7 +13,7 @@ namespace {
 TEST(KeyRangeSetTest, ContainsARangeIfEachOfItsKeysIsInOneOfTheGivenRanges) {
   // Bounds are the letters a to h. The key z stands for all that lie beyond them.
   const std::string letters = "abcdefgh";
-  std::mt19937 random(1);
+  std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed): a failure must be reproducible
   const auto letter = [&] { return letters.substr(random() % letters.size(), 1); };
   const auto range = [&] { return KeyBounds{letter(), random() % 8 == 0 ? "" : letter()}; };
   const auto has = [](const KeyBounds& keys, const std::string& key) {

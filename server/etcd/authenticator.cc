@@ -67,7 +67,7 @@ absl::StatusOr<Principal> Authenticator::Identify(std::string_view operation, co
   }
 
   Principal principal = UnidentifiedCaller(peer);
-  const absl::Status status = Authenticate(peer, token, principal);
+  absl::Status status = Authenticate(peer, token, principal);
   if (status.ok())
     return is_open && ActsAsAnonymousWhileOpen(*principal.user) ? TrustedAnonymousCaller(peer) : principal;
   if (absl::IsUnavailable(status)) return status;
@@ -99,7 +99,7 @@ absl::Status Authenticator::Authenticate(const RemotePeer& peer, std::string_vie
   if (!peer.certificate.has_value()) {
     return absl::UnauthenticatedError("etcd's port requires a password, a token or a user's certificate");
   }
-  const absl::Status status = access_.AuthenticateCertificate(*peer.certificate, principal);
+  absl::Status status = access_.AuthenticateCertificate(*peer.certificate, principal);
   if (!status.ok() || CertificateMayName(principal.user.get())) return status;
   return absl::UnauthenticatedError("a certificate from --etcd-tls-ca cannot name a user that has native roles");
 }

@@ -8,8 +8,9 @@ namespace {
 
 absl::Status LoadInto(TlsOptions options, std::shared_ptr<TlsContext>& context) {
   absl::StatusOr<std::shared_ptr<TlsContext>> loaded = TlsContext::Load(std::move(options));
-  if (loaded.ok()) context = *std::move(loaded);
-  return loaded.status();
+  if (!loaded.ok()) return loaded.status();
+  context = *std::move(loaded);
+  return absl::OkStatus();
 }
 
 }  // namespace

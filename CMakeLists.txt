@@ -4,8 +4,18 @@
 cmake_minimum_required(VERSION 3.18...3.25)
 project(Troupe LANGUAGES CXX)
 
-if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
-  message(FATAL_ERROR "Troupe's actor library needs Linux, but this build is for ${CMAKE_SYSTEM_NAME}.")
+if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
+  set(platform_sources actor/platform/linux.cc actor/platform/posix.cc)
+elseif(CMAKE_SYSTEM_NAME STREQUAL "Darwin")
+  if(CMAKE_OSX_DEPLOYMENT_TARGET AND CMAKE_OSX_DEPLOYMENT_TARGET VERSION_LESS 14.4)
+    message(FATAL_ERROR "Troupe's actor library needs macOS 14.4 or later. Raise CMAKE_OSX_DEPLOYMENT_TARGET.")
+  endif()
+  set(platform_sources actor/platform/macos.cc actor/platform/posix.cc)
+elseif(MINGW)
+  set(platform_sources actor/platform/windows.cc)
+else()
+  message(FATAL_ERROR "Troupe's actor library needs Linux, macOS, or Windows with MinGW, but this build is for "
+                      "${CMAKE_SYSTEM_NAME} with ${CMAKE_CXX_COMPILER_ID}. MSVC is not supported.")
 endif()
 if(TARGET Troupe::troupe)
   message(FATAL_ERROR "Troupe::troupe already contains the actor library. "
@@ -34,15 +44,19 @@ find_package(Threads REQUIRED)
 
 # Only these are on the include path. The root would add common names such as support/, and on a file system that
 # ignores case, its VERSION would hide <version>.
-set(headers "${PROJECT_BINARY_DIR}/public_headers")
-file(MAKE_DIRECTORY "${headers}/troupe")
-file(CREATE_LINK "${PROJECT_SOURCE_DIR}/actor" "${headers}/actor" SYMBOLIC)
+# They are copies, because Windows lets few users make symbolic links.
+set(headers "${PROJECT_BINARY_DIR}/copied_headers")
+file(GLOB_RECURSE actor_headers RELATIVE "${PROJECT_SOURCE_DIR}" CONFIGURE_DEPENDS actor/*.h)
+foreach(header IN LISTS actor_headers)
+  configure_file("${header}" "${headers}/${header}" COPYONLY)
+endforeach()
 foreach(header IN ITEMS troupe/actor.h troupe/testkit.h)
-  file(CREATE_LINK "${PROJECT_SOURCE_DIR}/include/${header}" "${headers}/${header}" SYMBOLIC)
+  configure_file("include/${header}" "${headers}/${header}" COPYONLY)
 endforeach()
 
 file(GLOB_RECURSE sources RELATIVE "${PROJECT_SOURCE_DIR}" CONFIGURE_DEPENDS actor/*.cc)
-list(FILTER sources EXCLUDE REGEX "_test\\.cc$|^actor/(testing|topology)/")
+list(FILTER sources EXCLUDE REGEX "_test\\.cc$|^actor/(platform|testing|topology)/")
+list(APPEND sources ${platform_sources})
 # Each folder is one translation unit, because parsing the headers takes most of the time.
 foreach(source IN LISTS sources)
   get_filename_component(folder "${source}" DIRECTORY)
@@ -65,6 +79,11 @@ target_compile_options(troupe_actor PRIVATE -w)
 target_link_libraries(troupe_actor PUBLIC
   absl::algorithm_container absl::any_invocable absl::cleanup absl::function_ref absl::inlined_vector absl::status
   absl::statusor absl::str_format absl::strings absl::time glog::glog Threads::Threads)
+if(MINGW)
+  # Actors instantiate more templates than an ordinary object file has sections for.
+  target_compile_options(troupe_actor PUBLIC -Wa,-mbig-obj)
+  target_link_libraries(troupe_actor PUBLIC synchronization)
+endif()
 
 if(TARGET GTest::gtest_main)
   add_library(troupe_testkit STATIC EXCLUDE_FROM_ALL actor/testing/testkit.cc)

@@ -122,7 +122,8 @@ class SubprojectTest(ProjectTest):
             ("set(CMAKE_DISABLE_FIND_PACKAGE_absl ON)", "libabsl-dev"),
             ("add_library(absl::base INTERFACE IMPORTED)", "Abseil 20220623 or later"),
             ("set(CMAKE_DISABLE_FIND_PACKAGE_glog ON)", "libgoogle-glog-dev"),
-            ("set(CMAKE_SYSTEM_NAME Darwin)", "needs Linux"),
+            ("set(CMAKE_SYSTEM_NAME Windows)", "MSVC is not supported"),
+            ("set(CMAKE_SYSTEM_NAME Darwin)\nset(CMAKE_OSX_DEPLOYMENT_TARGET 13.0)", "macOS 14.4 or later"),
             (f'include("{CHECKOUT}/deploy/library/TroupeConfig.cmake")', "not both"),
         ):
             with self.subTest(before):

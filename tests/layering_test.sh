@@ -26,7 +26,7 @@ declare -Ar uses=(
 # other room includes from it, and it includes from none. A file of the folder itself on which rooms stand has a place
 # under its own name. Tests may include from anywhere in their folder.
 # shellcheck disable=SC2034  # read by name, in rank_of_room
-readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing topology compat)
+readonly actor_rooms=(platform base mailbox timers executor message metrics cell system . patterns testing topology compat)
 # shellcheck disable=SC2034
 readonly cluster_rooms=(node_identity.h 'health,tls,streams,tracing' 'transport,swim,registry,bootstrap' remote membership . operators app 'pubsub,workers' compat)
 # shellcheck disable=SC2034

@@ -21,6 +21,8 @@ EXEMPT_LIST = Path("tools/lint_exempt.txt")
 FROZEN_FIXTURES = Path("tests/compat/releases")
 # An SDK's check.sh checks its types, because that needs its dependencies. The rest of clients/ is tests.
 SDKS = Path("clients")
+# clang-tidy has only the headers of Linux. ./run long systems compiles these files.
+FOR_OTHER_SYSTEMS = {Path("actor/platform/macos.cc"), Path("actor/platform/windows.cc")}
 
 
 def is_source_directory(directory: Path) -> bool:
@@ -85,7 +87,7 @@ def main() -> int:
 
     files = sorted(files_to_lint())
     python = [file for file in files if file.suffix == ".py" and not file.stem.endswith(("_pb2", "_pb2_grpc"))]
-    cpp = [file for file in files if file.suffix in (".cc", ".h")]
+    cpp = [file for file in files if file.suffix in (".cc", ".h") and file not in FOR_OTHER_SYSTEMS]
     ruff = [arguments.venv / "bin/ruff", "check", "--quiet", "--no-cache", "--output-format=concise"]
     mypy = [arguments.venv / "bin/mypy", "--strict", "--follow-imports=silent", "--no-error-summary"]
     typed = [file for file in python if not is_test(file) and not file.is_relative_to(SDKS)]

@@ -1,7 +1,6 @@
 #include "actor/base/block_allocator.h"
 
 #include <glog/logging.h>
-#include <sys/mman.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +10,7 @@
 #include <utility>
 
 #include "actor/base/mutex.h"
+#include "actor/platform/platform.h"
 
 namespace troupe::internal {
 namespace {
@@ -61,19 +61,26 @@ void* NewPiece() {
   if (own_arena == 0) return ::operator new(kPieceBytes, std::align_val_t(Slab::kBytes));
   // Linux puts a page on the node of the thread that touches it first. The heap's pages may have been touched already.
   size_t bytes = kPieceBytes + Slab::kBytes;
-  void* memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (memory == MAP_FAILED) throw std::bad_alloc();
+  void* memory = platform::AllocateFreshPages(bytes);
   return std::align(Slab::kBytes, kPieceBytes, memory, bytes);
 }
+
+// For a static variable of a function. Threads may still use it after the other static objects are gone.
+template <typename T>
+union NeverDestroyed {
+  constexpr NeverDestroyed() : value() {}
+  ~NeverDestroyed() {}
+  T value;
+};
 
 char* SlabMemory() {
   struct Piece {
     char* memory = nullptr;
     size_t left = 0;
   };
-  static constinit Mutex mutex;
+  static NeverDestroyed<Mutex> mutex;
   static constinit Piece pieces[kArenas];
-  MutexLock lock(mutex);
+  MutexLock lock(mutex.value);
   Piece& piece = pieces[own_arena];
   if (piece.left == 0) piece = {static_cast<char*>(CheckBlockAddresses(NewPiece(), kPieceBytes)), kPieceBytes};
   piece.left -= Slab::kBytes;
@@ -130,12 +137,14 @@ class Depot {
   Slab* slabs_ TROUPE_GUARDED_BY(mutex_) = nullptr;  // those with free blocks
 };
 
-// These have no destructor, so threads may end after the static objects are gone.
-constinit Depot depots[kArenas][kSizeClasses];
+Depot& DepotOf(size_t arena, size_t size_class) {
+  static NeverDestroyed<std::array<std::array<Depot, kSizeClasses>, kArenas>> depots;
+  return depots.value[arena][size_class];
+}
 
 // Gives each block of the list to the depot of its arena.
 void GiveToDepots(size_t size_class, Block* blocks, bool full) {
-  if (!numa_arenas_in_use.load(std::memory_order_relaxed)) return depots[0][size_class].Give(blocks, full);
+  if (!numa_arenas_in_use.load(std::memory_order_relaxed)) return DepotOf(0, size_class).Give(blocks, full);
   std::array<Block*, kArenas> lists = {};
   std::array<uint32_t, kArenas> counts = {};
   while (blocks != nullptr) {
@@ -145,26 +154,24 @@ void GiveToDepots(size_t size_class, Block* blocks, bool full) {
     ++counts[arena];
   }
   for (size_t arena = 0; arena < kArenas; ++arena) {
-    if (counts[arena] > 0) depots[arena][size_class].Give(lists[arena], full && counts[arena] == kMagazine);
+    if (counts[arena] > 0) DepotOf(arena, size_class).Give(lists[arena], full && counts[arena] == kMagazine);
   }
 }
 
-// Hands the blocks that a thread holds over to the depot when the thread ends.
-struct AtThreadExit {
-  ~AtThreadExit() {
-    for (size_t size_class = 0; size_class < kSizeClasses; ++size_class) {
-      BlockShelf& shelf = block_shelves[size_class];
-      for (Block* blocks : {std::exchange(shelf.current, nullptr), std::exchange(shelf.full, nullptr)}) {
-        if (blocks != nullptr) GiveToDepots(size_class, blocks, /*full=*/false);
-      }
-      shelf.count = 0;
+// Hands the blocks that this thread holds over to the depots.
+void HandOverBlocks() {
+  for (size_t size_class = 0; size_class < kSizeClasses; ++size_class) {
+    BlockShelf& shelf = block_shelves[size_class];
+    for (Block* blocks : {std::exchange(shelf.current, nullptr), std::exchange(shelf.full, nullptr)}) {
+      if (blocks != nullptr) GiveToDepots(size_class, blocks, /*full=*/false);
     }
+    shelf.count = 0;
   }
-};
+}
 
 void HandOverAtThreadExit() {
-  thread_local AtThreadExit at_exit;
-  (void)at_exit;
+  static constinit thread_local bool arranged = false;
+  if (!std::exchange(arranged, true)) platform::CallAtThreadExit(HandOverBlocks);
 }
 
 }  // namespace
@@ -182,7 +189,7 @@ void* RefillAndAllocate(size_t size_class) {
   shelf.count = kMagazine;
   if (shelf.current == nullptr) {
     HandOverAtThreadExit();
-    shelf.current = depots[own_arena][size_class].Take(std::max<size_t>(size_class, 1) * kBlockGrain);
+    shelf.current = DepotOf(own_arena, size_class).Take(std::max<size_t>(size_class, 1) * kBlockGrain);
   }
   Block* block = shelf.current;
   shelf.current = block->next;

@@ -61,7 +61,7 @@ namespace troupe {
 
 class TROUPE_CAPABILITY("mutex") Mutex {
  public:
-  constexpr Mutex() = default;
+  Mutex() = default;  // constexpr wherever the constructor of std::mutex is, which is not so with MinGW
   Mutex(const Mutex&) = delete;
   Mutex& operator=(const Mutex&) = delete;
 

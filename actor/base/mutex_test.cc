@@ -16,7 +16,13 @@ using Clock = std::chrono::steady_clock;
 
 static_assert(std::is_standard_layout_v<Mutex> &&
               std::is_trivially_destructible_v<std::mutex> == std::is_trivially_destructible_v<Mutex>);
-constinit Mutex before_main;  // like a std::mutex, it needs no code before main
+// Like a std::mutex, it needs no code before main. With MinGW, both do.
+template <typename T>
+concept HasConstantInitializer = requires {
+  typename std::bool_constant<(static_cast<void>(T()), true)>;
+};
+static_assert(HasConstantInitializer<Mutex> == HasConstantInitializer<std::mutex>);
+Mutex before_main;
 
 TEST(MutexTest, OneThreadAtATimeIsInside) {
   constexpr int kThreads = 4;

@@ -48,6 +48,8 @@ class SharedBuffer {
   // and after a truncation or a disk error, reading the lost pages ends the process with SIGBUS. Read a file into a
   // string if others may do that to it.
   //
+  // On Windows, the path is UTF-8, and the file cannot be truncated while it is mapped.
+  //
   // This call, and the first read of each page, may wait for the disk. An actor uses Context::RunBlocking for both,
   // unless the file is cached.
   static absl::StatusOr<SharedBuffer> MapFile(const std::string& path, size_t max_bytes = kDefaultMaxFileBytes);

@@ -7,7 +7,7 @@
 namespace troupe {
 
 // The CPUs that taskset and the cgroup's cpuset allow this thread. For a pinned worker, those that it had before it was
-// pinned. Empty if the kernel does not tell.
+// pinned. Empty on macOS and Windows, and if the kernel does not tell.
 std::vector<int> AllowedCpus();
 
 // A new thread or process inherits the affinity of the thread that starts it. In this scope, a pinned worker has the

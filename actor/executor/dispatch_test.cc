@@ -1,14 +1,13 @@
 // The threads of turns: pinned threads and dispatchers. The gate runs this under ThreadSanitizer.
 #include "actor/executor/dispatch.h"
 
-#include <pthread.h>
-
 #include <atomic>
 #include <future>
 #include <thread>
 
 #include "actor/actor.h"
 #include "actor/executor/thread_executor.h"
+#include "actor/platform/platform.h"
 #include "actor/testing/test_actors.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -28,11 +27,7 @@ struct Where {
   std::string name;
   bool operator==(const Where&) const = default;
 };
-Where Here() {
-  char name[16] = {};
-  pthread_getname_np(pthread_self(), name, sizeof(name));
-  return Where{std::this_thread::get_id(), name};
-}
+Where Here() { return Where{std::this_thread::get_id(), platform::ThreadName()}; }
 
 struct WhereAreYou {
   using Result = Where;

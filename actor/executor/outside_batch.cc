@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "actor/platform/platform.h"
+
 namespace troupe {
 namespace {
 
@@ -23,10 +25,7 @@ struct BatchedWork {
   bool runs_hooks = false;
 };
 
-BatchedWork& BatchedWorkHere() {
-  static thread_local BatchedWork batched;
-  return batched;
-}
+BatchedWork& BatchedWorkHere() { return platform::ThreadLocal<BatchedWork>(); }
 
 }  // namespace
 

@@ -1,7 +1,5 @@
 #include "actor/executor/placed_executor.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <atomic>
 #include <system_error>
@@ -10,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "actor/executor/affinity.h"
 #include "actor/executor/turn.h"
+#include "actor/platform/platform.h"
 
 namespace troupe {
 
@@ -21,7 +20,7 @@ class PinnedThreads::Thread final : public PlacedExecutor {
   void Begin(PinnedThreads& threads, std::string_view name) {
     const UnpinnedScope unpinned;
     thread_ = std::thread([this, &threads, name = std::string(name.substr(0, 15))] {
-      pthread_setname_np(pthread_self(), name.c_str());
+      platform::SetThreadName(name);
       threads.Run(*this);
     });
   }

@@ -288,7 +288,7 @@ Runnable* BasicReadyWork<Platform, Rules>::Poll(Worker& self) {
     if (Runnable* found = self.victims_.empty() ? nullptr : StealWhatWaits(self, Platform::Now())) return found;
     Platform::Pause();
     // Other threads may need this CPU after all, for example when the cpuset has shrunk.
-    if (polls % kPollsPerYield == 0) Platform::Yield();
+    if (polls % kPollsPerYield == 0) Platform::YieldCore();
   }
   return nullptr;
 }
@@ -297,7 +297,7 @@ template <typename Platform, typename Rules>
 Runnable* BasicReadyWork<Platform, Rules>::Search(Worker& self) {
   Runnable* found = TakeCommon(self, /*has_searched=*/true);
   // The thread that waits for the result of the last turn may need this very core, so it comes first.
-  if (found == nullptr) Platform::Yield();
+  if (found == nullptr) Platform::YieldCore();
   const Nanos begin = Platform::Now(), end = begin + self.search_;
   // When the clock jumps, somebody else has run on this core meanwhile. The search is then at the expense of others, so
   // it ends.
@@ -307,7 +307,7 @@ Runnable* BasicReadyWork<Platform, Rules>::Search(Worker& self) {
     if (found == nullptr) found = StealWhatWaits(self, now);
     Platform::Pause();
     // The thread that would bring work may be waiting for this very core.
-    if (found == nullptr) Platform::Yield();
+    if (found == nullptr) Platform::YieldCore();
   }
   if (found != nullptr) SearchLonger(self);
   return found;
@@ -403,7 +403,7 @@ void BasicReadyWork<Platform, Rules>::GiveWay(Worker& self, Worker& partner) {
   while (OwnWaits(self) && Platform::Now() - begin < ParkingTimes::kPatience) {
     // When two workers make offers to each other, the same one of them always withdraws its own.
     if (self.offered_by_.load(kRelaxed) == &partner && std::less<>()(&self, &partner)) break;
-    Platform::Yield();
+    Platform::YieldCore();
   }
   partner.offered_by_.store(nullptr, kRelaxed);
   // A partner with long turns takes no offers, and the waits for it must take a twentieth of the time at most.

@@ -1,17 +1,17 @@
 #include "actor/executor/thread_executor.h"
 
 #include <glog/logging.h>
-#include <pthread.h>
-#include <sys/resource.h>
 
 #include <algorithm>
-#include <ctime>
+#include <chrono>
 #include <random>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "actor/executor/processors.h"
+#include "actor/executor/thread_platform.h"
 #include "actor/executor/turn.h"
+#include "actor/platform/platform.h"
 
 namespace troupe {
 
@@ -54,12 +54,6 @@ int WorkersFor(const ThreadExecutorOptions& options, const ThreadPlacement& plac
   return options.workers > 0 ? options.workers : AvailableProcessors();
 }
 
-Instant ReadClock(clockid_t clock) {
-  timespec time = {};
-  clock_gettime(clock, &time);
-  return Instant::FromNanos(int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec);
-}
-
 ThreadPlacement PlaceThreadsOrDie(const ThreadExecutorOptions& options) {
   absl::StatusOr<ThreadPlacement> placement = PlaceThreads(options, AllowedCpus(), AvailableProcessors());
   CHECK(placement.ok()) << placement.status().message();
@@ -99,7 +93,7 @@ ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options, const ThreadPlacem
   for (int i = 0; i < options_.background_threads; ++i) {
     threads_.emplace_back([this, cpus = placement.other_cpus] {
       internal::RestrictThisThread(cpus);
-      pthread_setname_np(pthread_self(), "background");
+      platform::SetThreadName("background");
       Serve(background_, options_.background_nice);
     });
   }
@@ -112,9 +106,8 @@ ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options, const ThreadPlacem
 
 ThreadExecutor::~ThreadExecutor() { Stop(); }
 
-// Reads the clock of std::chrono::steady_clock.
-Instant ThreadExecutor::Now() const { return ReadClock(CLOCK_MONOTONIC); }
-Instant ThreadExecutor::CoarseNow() const { return ReadClock(CLOCK_MONOTONIC_COARSE); }
+Instant ThreadExecutor::Now() const { return Instant::FromNanos(ThreadPlatform::Now().count()); }
+Instant ThreadExecutor::CoarseNow() const { return Instant::FromNanos(platform::CoarseSteadyTime().count()); }
 
 uint64_t ThreadExecutor::Seed() {
   std::random_device device;
@@ -142,8 +135,7 @@ bool ThreadExecutor::RunInBackground(absl::AnyInvocable<void()> work) {
 }
 
 void ThreadExecutor::Serve(WorkQueue& queue, int nice) {
-  // On Linux a thread has a niceness of its own, and 0 means the calling thread.
-  setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + nice);
+  platform::AddThreadNiceness(nice);
   absl::AnyInvocable<void()> work;
   while (queue.Pop(work)) {
     blocking_guard_.Run(work);

@@ -25,6 +25,11 @@ std::string CpusAre(const std::vector<int>& cpus) {
   return absl::StrCat(cpus.size() == 1 ? "CPU " : "CPUs ", FormatCpuList(cpus), cpus.size() == 1 ? " is" : " are");
 }
 
+bool AsksForCpus(const ThreadExecutorOptions& options) {
+  const auto has_cpus = [](const ThreadExecutorOptions::Dispatcher& dispatcher) { return !dispatcher.cpus.empty(); };
+  return options.pin_workers || !options.cpus.empty() || std::ranges::any_of(options.AllDispatchers(), has_cpus);
+}
+
 // Hands out the allowed CPUs.
 class CpuPlanner {
  public:
@@ -113,6 +118,11 @@ class CpuPlanner {
 
 absl::StatusOr<ThreadPlacement> PlaceThreads(const ThreadExecutorOptions& options, const std::vector<int>& allowed,
                                              int processors) {
+  if (allowed.empty() && AsksForCpus(options)) {
+    return absl::FailedPreconditionError(
+        "CPU affinity is not available on this system, so threads cannot be bound to CPUs; "
+        "leave pin_workers and each list of cpus unset");
+  }
   CpuPlanner planner(options.topology, allowed);
   ThreadPlacement placement;
   for (const ThreadExecutorOptions::Dispatcher& dispatcher : options.AllDispatchers()) {
@@ -126,10 +136,8 @@ absl::StatusOr<ThreadPlacement> PlaceThreads(const ThreadExecutorOptions& option
   const bool reserved = planner.free().size() < allowed.size();
   if (!reserved && !options.pin_workers && options.cpus.empty()) return placement;
   if (planner.free().empty()) {
-    return absl::FailedPreconditionError(
-        reserved ? absl::StrCat("the dispatchers take all allowed CPUs, ", FormatCpuList(allowed),
-                                "; leave one for the shared workers")
-                 : "the kernel does not tell which CPUs are allowed, so workers cannot be pinned");
+    return absl::FailedPreconditionError(absl::StrCat("the dispatchers take all allowed CPUs, ", FormatCpuList(allowed),
+                                                      "; leave one for the shared workers"));
   }
   if (reserved) placement.other_cpus = planner.free();
 

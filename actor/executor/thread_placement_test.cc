@@ -113,6 +113,17 @@ TEST(ThreadPlacementTest, ListsThatCannotBeUsedAreRefusedWithTheCause) {
   EXPECT_THAT(error({.dispatchers = {{.name = "a", .workers = 0}}}), HasSubstr("needs a worker"));
 }
 
+TEST(ThreadPlacementTest, ASystemWithoutAffinityRefusesEachWayToAskForCpus) {
+  const auto error = [](const ThreadExecutorOptions& options) {
+    return PlaceThreads(options, /*allowed=*/{}, /*processors=*/4).status().ToString();
+  };
+  const auto is_refusal = HasSubstr("FAILED_PRECONDITION: CPU affinity is not available on this system");
+  EXPECT_THAT(error({.pin_workers = true}), is_refusal);
+  EXPECT_THAT(error({.cpus = "0"}), is_refusal);
+  EXPECT_THAT(error({.dispatchers = {{.name = "a", .cpus = "1"}}}), is_refusal);
+  EXPECT_EQ(error({.dispatchers = {{.name = "a"}}}), "OK");
+}
+
 TEST(ThreadPlacementTest, ARepeatedNameIsRefusedIfItWouldWasteCpus) {
   const auto error = [](const ThreadExecutorOptions& options) { return Place(options, "0-3").status().ToString(); };
   EXPECT_THAT(error({.dispatchers = {{.name = "a"}}, .pools = {{.name = "a", .cpus = "1"}}}),

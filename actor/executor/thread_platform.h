@@ -32,8 +32,8 @@ struct ThreadPlatform {
   // Acts as if each other thread of the process passed a full memory barrier during the call.
   static void BarrierOnAllCores();
 
-  // Offers this core to other threads.
-  static void Yield();
+  // Offers this core to other threads. <windows.h> has a macro named Yield.
+  static void YieldCore();
   // Spends a short moment, so that a loop reads memory less often.
   static void Pause() {
     for (int i = 0; i < 8; ++i) internal::SpinPause();

@@ -1,7 +1,6 @@
 #include "actor/executor/workers.h"
 
 #include <glog/logging.h>
-#include <pthread.h>
 
 #include <algorithm>
 #include <string>
@@ -11,6 +10,7 @@
 #include "actor/executor/affinity.h"
 #include "actor/executor/outside_batch.h"
 #include "actor/executor/turn.h"
+#include "actor/platform/platform.h"
 
 namespace troupe {
 
@@ -40,7 +40,7 @@ Workers::Workers(const Executor& executor, int workers, int messages_per_turn, s
       if (placement.numa_node.has_value()) internal::UseBlocksOfNumaNode(*placement.numa_node);
       Work::Worker& work = workers_[i]->work;
       internal::this_worker = {&work.lock(), &executor, &work.crossings()};
-      pthread_setname_np(pthread_self(), name.c_str());
+      platform::SetThreadName(name);
       // An end-of-turn hook must not wait either, and it runs outside of turns.
       internal::ForbidWaiting();
       ShowTurnMark(i, &internal::turn_mark);

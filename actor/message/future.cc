@@ -1,8 +1,7 @@
 #include "actor/message/future.h"
 
-#include <sched.h>
-
 #include <chrono>
+#include <thread>
 
 #include "actor/base/spin_pause.h"
 
@@ -14,7 +13,7 @@ void WaitForBits(std::atomic<uint32_t>& word, uint32_t bits, uint32_t asleep) {
   constexpr std::chrono::microseconds kSpin{50};
   if ((word.load(std::memory_order_acquire) & bits) != 0) return;
   // Yields before anything else, even before a look at the clock: the thread that has the answer may need this core.
-  sched_yield();
+  std::this_thread::yield();
   if ((word.load(std::memory_order_acquire) & bits) != 0) return;
   const auto end = std::chrono::steady_clock::now() + kSpin;
   do {
@@ -22,7 +21,7 @@ void WaitForBits(std::atomic<uint32_t>& word, uint32_t bits, uint32_t asleep) {
       if ((word.load(std::memory_order_acquire) & bits) != 0) return;
       SpinPause();
     }
-    sched_yield();
+    std::this_thread::yield();
   } while (std::chrono::steady_clock::now() < end);
   for (uint32_t seen = word.fetch_or(asleep, std::memory_order_acq_rel) | asleep; (seen & bits) == 0;
        seen = word.load(std::memory_order_acquire)) {

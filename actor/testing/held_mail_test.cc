@@ -91,7 +91,7 @@ class Post {
         if (next == nullptr && queue.get() != &own) next = queue->Steal(own, /*most=*/4);
       }
       if (next == nullptr) {
-        ModelPlatform::Yield();
+        ModelPlatform::YieldCore();
       } else {
         RunTurn(*next, own);
       }

@@ -99,7 +99,7 @@ struct ModelPlatform {
   static void BarrierOnAllCores() {}
 
   static Nanos Now() { return ScheduleExplorer::Now(); }
-  static void Yield() { ScheduleExplorer::Sleep(std::chrono::microseconds(1 + ScheduleExplorer::Draw(30))); }
+  static void YieldCore() { ScheduleExplorer::Sleep(std::chrono::microseconds(1 + ScheduleExplorer::Draw(30))); }
   static void Pause() {}
 
  private:

@@ -352,7 +352,7 @@ INSTANTIATE_TEST_SUITE_P(Workers, ParkingSchedulesTest, ::testing::Values(3, 4))
 
 // No other process takes the core, which would end a search early.
 struct IdlePlatform : ModelPlatform {
-  static void Yield() { ScheduleExplorer::Sleep(microseconds(1)); }
+  static void YieldCore() { ScheduleExplorer::Sleep(microseconds(1)); }
 };
 
 TEST(SearchTest, AWorkerSearchesForAMomentOnlyAfterItsLastWork) {

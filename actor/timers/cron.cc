@@ -186,6 +186,11 @@ bool IsUtcOffset(const std::string& text) {
   return (text[0] == '+' || text[0] == '-') && text[3] == ':' && std::ranges::all_of(std::array{1, 2, 4, 5}, is_digit);
 }
 
+std::filesystem::path ZoneDirectory() {
+  const char* const configured = std::getenv("TZDIR");
+  return configured != nullptr && *configured != '\0' ? configured : "/usr/share/zoneinfo";
+}
+
 // Abseil opens any name as a file, even a pipe, and remembers it for ever. So it gets only names from a finite set.
 bool IsZoneName(const std::string& name) {
   const bool is_fixed_offset = name.size() == sizeof("Fixed/UTC+hh:mm:00") - 1 && name.starts_with("Fixed/UTC") &&
@@ -196,11 +201,8 @@ bool IsZoneName(const std::string& name) {
   for (const absl::string_view part : absl::StrSplit(name, '/')) {
     if (part.empty() || !std::ranges::all_of(part, is_allowed)) return false;
   }
-  const char* const configured = std::getenv("TZDIR");
-  const std::filesystem::path directory =
-      configured != nullptr && *configured != '\0' ? configured : "/usr/share/zoneinfo";
   std::error_code ignored;
-  return std::filesystem::is_regular_file(directory / name, ignored);
+  return std::filesystem::is_regular_file(ZoneDirectory() / name, ignored);
 }
 
 }  // namespace
@@ -328,7 +330,12 @@ absl::StatusOr<absl::TimeZone> FindTimeZone(std::string_view name) {
   const std::string bounded(name.substr(0, kMaxZoneNameBytes + 1));
   absl::TimeZone zone;
   if (IsZoneName(bounded) && absl::LoadTimeZone(bounded, &zone)) return zone;
-  return absl::NotFoundError(absl::StrCat("no time zone \"", absl::CHexEscape(bounded), "\""));
+  // Windows has no such directory, and neither have some container images.
+  std::error_code ignored;
+  const char* const remedy = std::filesystem::is_directory(ZoneDirectory(), ignored)
+                                 ? ""
+                                 : ": the time zone database is missing; install tzdata, or set TZDIR to its directory";
+  return absl::NotFoundError(absl::StrCat("no time zone \"", absl::CHexEscape(bounded), "\"", remedy));
 }
 
 }  // namespace troupe

@@ -42,6 +42,7 @@ for_docs=(ca-certificates doxygen python3-venv)
 # Debian's npm conflicts with a Node.js from elsewhere.
 command -v npm >/dev/null || for_package+=(npm) for_docs+=(npm)
 for_arm64=(g++-aarch64-linux-gnu qemu-user)
+for_systems=(ca-certificates cmake dpkg-dev g++-mingw-w64-x86-64-posix make python3-venv tzdata wine wine64)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
 for_debian13=(debootstrap git)
 for_image=(aardvark-dns debootstrap iproute2 iptables netavark podman runc)

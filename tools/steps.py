@@ -6,6 +6,7 @@ from functools import partial
 
 import actions
 import llvm
+import other_systems
 import platforms
 import sdks
 from actions import checks, with_go_program
@@ -192,6 +193,8 @@ LONG = [
          about="the SDKs of the releases before the latest, with their own scenarios, against today's nodes"),
     Step("debian13", platforms.debian13_root, flags="--only=demo,data,test,package,release or --fresh",
          about="builds and tests in a Debian 13 root, and resumes"),  # stands for the steps of DEBIAN13
+    Step("systems", other_systems.check, "systems",
+         about="the actor library for Windows, with its tests under Wine, and for macOS, where it is only compiled"),
     Step("arm64", platforms.arm64, "test arm64",
          about="cross-compiles, and runs the actor, Raft and storage tests and clusters under QEMU"),
     Step("image", actions.image, "test image", flags="--prebuilt to install the .deb in dist/ instead of compiling",

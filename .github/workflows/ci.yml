@@ -47,3 +47,34 @@ jobs:
         with:
           path: ~/.cache/troupe
           key: ${{ steps.cache.outputs.cache-primary-key }}
+
+  # Only the actor library runs beyond Linux.
+  actors-macos:
+    runs-on: macos-26
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: brew install abseil glog googletest nlohmann-json
+      - run: cmake -S tests/platforms -B build -DCMAKE_CXX_FLAGS=-O1 -DCMAKE_PREFIX_PATH="$(brew --prefix)"
+      - run: cmake --build build --parallel 3
+      - run: ctest --test-dir build --output-on-failure
+
+  actors-windows:
+    runs-on: windows-latest
+    timeout-minutes: 45
+    defaults:
+      run:
+        shell: msys2 {0}
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: msys2/setup-msys2@v2
+        with:
+          msystem: UCRT64
+          pacboy: abseil-cpp:p cmake:p gcc:p glog:p gtest:p ninja:p nlohmann-json:p tzdata:p
+      - run: cmake -S tests/platforms -B build -G Ninja -DCMAKE_CXX_FLAGS=-O1
+      - run: cmake --build build
+      - run: TZDIR=$(cygpath --mixed /ucrt64/share/zoneinfo) ctest --test-dir build --output-on-failure

@@ -2,22 +2,20 @@
 
 #include <glog/logging.h>
 #include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/wire_format_lite.h>
 
 #include <utility>
+
+#include "proto/wire_fields.h"
 
 namespace troupe::pubsub {
 namespace {
 
-using google::protobuf::internal::WireFormatLite;
 using google::protobuf::io::CodedInputStream;
 using google::protobuf::io::CodedOutputStream;
 using messaging::v1::TopicMessage;
 
-constexpr uint32_t kPublishedTag = WireFormatLite::MakeTag(messaging::v1::PublishRequest::kMessagesFieldNumber,
-                                                           WireFormatLite::WIRETYPE_LENGTH_DELIMITED);
-constexpr uint32_t kRunTag = WireFormatLite::MakeTag(messaging::v1::SubscribeResponse::kMessagesFieldNumber,
-                                                     WireFormatLite::WIRETYPE_LENGTH_DELIMITED);
+constexpr uint32_t kPublishedTag = wire_fields::DelimitedTag(messaging::v1::PublishRequest::kMessagesFieldNumber);
+constexpr uint32_t kRunTag = wire_fields::DelimitedTag(messaging::v1::SubscribeResponse::kMessagesFieldNumber);
 
 // Calls `take(field, content)` for each length-delimited field with the tag `wanted`, and skips the others. `field`
 // includes the tag and the length. Returns false if `take` does, or if the bytes are malformed.
@@ -26,7 +24,7 @@ bool ForEachField(std::string_view bytes, uint32_t wanted, Take take) {
   CodedInputStream input(reinterpret_cast<const uint8_t*>(bytes.data()), static_cast<int>(bytes.size()));
   for (size_t begin = 0; begin < bytes.size(); begin = input.CurrentPosition()) {
     if (const uint32_t tag = input.ReadTag(); tag != wanted) {
-      if (!WireFormatLite::SkipField(&input, tag)) return false;
+      if (!wire_fields::SkipField(input, tag)) return false;
       continue;
     }
     int size = 0;
@@ -46,10 +44,10 @@ bool ParseInto(TopicMessage& message, std::string_view content) {
 void AppendToRun(const TopicMessage& message, std::string& bytes) {
   const size_t begin = bytes.size();
   const size_t size = message.ByteSizeLong();
-  bytes.resize(begin + CodedOutputStream::VarintSize32(kRunTag) + WireFormatLite::LengthDelimitedSize(size));
+  bytes.resize(begin + CodedOutputStream::VarintSize32(kRunTag) + wire_fields::DelimitedSize(size));
   uint8_t* next = CodedOutputStream::WriteTagToArray(kRunTag, reinterpret_cast<uint8_t*>(&bytes[begin]));
   next = CodedOutputStream::WriteVarint32ToArray(static_cast<uint32_t>(size), next);
-  message.SerializeWithCachedSizesToArray(next);
+  (void)message.SerializeWithCachedSizesToArray(next);
 }
 
 SharedRun RunOf(const TopicMessage& message) {
@@ -81,7 +79,7 @@ bool IsValidRun(std::string_view bytes, uint32_t length) {
     ++messages;
     their_bytes += field.size();
     // Subscribers parse these very bytes, and their parsers reject some padded tags and lengths that this one accepts.
-    return field.size() == 1 + WireFormatLite::LengthDelimitedSize(content.size()) && ParseInto(message, content) &&
+    return field.size() == 1 + wire_fields::DelimitedSize(content.size()) && ParseInto(message, content) &&
            message.ack_token() == 0;
   });
   return parsed && messages == length && their_bytes == bytes.size();

@@ -1,31 +1,30 @@
 #include "server/peer/link_wire.h"
 
 #include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/wire_format_lite.h>
 
 #include <algorithm>
 #include <array>
 #include <cstdint>
 
 #include "absl/strings/str_cat.h"
+#include "proto/wire_fields.h"
 #include "troupe/internal/v1/link.pb.h"
 
 namespace troupe {
 namespace {
 
-using google::protobuf::internal::WireFormatLite;
 using google::protobuf::io::CodedInputStream;
 using google::protobuf::io::CodedOutputStream;
 using internal::v1::LinkBatch;
+using wire_fields::DelimitedTag;
 
 // A buffer that grew beyond this for a large frame is released.
 constexpr size_t kKeptBufferBytes = 512 << 10;
 
-constexpr uint32_t Tag(int field) { return WireFormatLite::MakeTag(field, WireFormatLite::WIRETYPE_LENGTH_DELIMITED); }
-
 // Indexed by LaneMessage::Kind.
-constexpr std::array<uint32_t, 4> kTags = {Tag(LinkBatch::kFramesFieldNumber), Tag(LinkBatch::kHelloFieldNumber),
-                                           Tag(LinkBatch::kFarewellFieldNumber), Tag(LinkBatch::kWhoFieldNumber)};
+constexpr std::array<uint32_t, 4> kTags = {
+    DelimitedTag(LinkBatch::kFramesFieldNumber), DelimitedTag(LinkBatch::kHelloFieldNumber),
+    DelimitedTag(LinkBatch::kFarewellFieldNumber), DelimitedTag(LinkBatch::kWhoFieldNumber)};
 
 absl::Status Malformed() { return absl::InvalidArgumentError("a malformed LinkBatch"); }
 
@@ -56,7 +55,7 @@ absl::Status ReadLinkBatch(std::string_view batch, std::vector<LaneMessage>& mes
   while (const uint32_t tag = input.ReadTag()) {
     const auto* known = std::find(kTags.begin(), kTags.end(), tag);
     if (known == kTags.end()) {
-      if (!WireFormatLite::SkipField(&input, tag)) return Malformed();
+      if (!wire_fields::SkipField(input, tag)) return Malformed();
       continue;
     }
     int size = 0;

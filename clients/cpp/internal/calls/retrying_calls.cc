@@ -1,12 +1,11 @@
 #include "clients/cpp/internal/calls/retrying_calls.h"
 
-#include <grpcpp/impl/codegen/client_unary_call.h>
-
 #include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "clients/cpp/internal/calls/rpc_attempt.h"
+#include "clients/cpp/internal/calls/unary_call.h"
 
 namespace troupe {
 namespace {
@@ -95,9 +94,8 @@ bool RetryingCalls::IsHealthy(const Connection& connection, bool needs_majority,
   grpc::ClientContext context;
   context.set_deadline(absl::ToChronoTime(check.deadline));
   const std::stop_callback on_cancel(cancel, [&] { context.TryCancel(); });
-  const grpc::Status status = grpc::internal::BlockingUnaryCall(
-      connection.channel.get(), {check.method.c_str(), grpc::internal::RpcMethod::NORMAL_RPC}, &context, *check.request,
-      check.response.get());
+  const grpc::Status status =
+      CallUnaryMethod(connection.channel, check.method, context, *check.request, *check.response);
   // On a slow link, the check waits behind a large request or reply.
   return status.ok() ? !needs_majority || SaysServing(check) : connections_.HasReceived(connection, timeout);
 }

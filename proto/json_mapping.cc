@@ -16,7 +16,7 @@ using google::protobuf::FieldDescriptor;
 using Json = nlohmann::json;
 
 // Null if the field is missing or null.
-const Json* FindValue(const Json& object, const std::string& name) {
+const Json* FindValue(const Json& object, std::string_view name) {
   const auto found = object.find(name);
   return found == object.end() || found->is_null() ? nullptr : &*found;
 }
@@ -78,16 +78,26 @@ absl::Status CheckFields(const Descriptor& type, const Json& object) {
   return absl::OkStatus();
 }
 
+// Protobuf 26 has renamed this option.
+template <typename Options>
+void PrintDefaults(Options& options, bool print) {
+  if constexpr (requires { options.always_print_fields_with_no_presence; }) {
+    options.always_print_fields_with_no_presence = print;
+  } else {
+    options.always_print_primitive_fields = print;
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> MessageAsJson(const google::protobuf::Message& message, ProtoJsonStyle style) {
   google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
-  options.always_print_primitive_fields = style.defaults;
+  PrintDefaults(options, style.defaults);
   options.add_whitespace = style.indented;
   std::string json;
   const auto printed = google::protobuf::util::MessageToJsonString(message, &json, options);
-  if (!printed.ok()) return absl::InternalError("the reply has no JSON form: " + printed.message().ToString());
+  if (!printed.ok()) return absl::InternalError("the reply has no JSON form: " + std::string(printed.message()));
   return json;
 }
 

@@ -27,8 +27,10 @@ struct ExposedMessage {
   std::unique_ptr<Envelope> (*retarget)(Envelope& envelope);
   // Lets other nodes send it.
   void (*expose)(Cluster& cluster);
+  // A copy, because current versions of Protobuf give only a view of the name.
+  std::string full_name = std::string(prototype->GetDescriptor()->full_name());
 
-  const std::string& name() const { return prototype->GetDescriptor()->full_name(); }
+  const std::string& name() const { return full_name; }
 };
 
 // Clients reach only what is listed here. The cluster's own MessageTable also holds the store's replicas.

@@ -50,7 +50,7 @@ absl::StatusOr<std::string> PayloadAsProtobuf(const ExposedMessage& message, act
   const auto status = google::protobuf::util::JsonStringToMessage(call.json(), parsed.get());
   // The parser has limited the nesting.
   const absl::Status fits = status.ok() ? CheckJsonMapping(*parsed->GetDescriptor(), call.json())
-                                        : absl::InvalidArgumentError(ParserComplaint(status.message().ToString()));
+                                        : absl::InvalidArgumentError(ParserComplaint(std::string(status.message())));
   if (fits.ok()) return parsed->SerializeAsString();
   return Undelivered(CallError::MALFORMED, absl::StrCat("invalid JSON for ", message.name(), " (", fits.message(),
                                                         "): its form is ", DescribeMessage(message).json_template()));

@@ -74,7 +74,7 @@ class MessageTable {
     if constexpr (requires { WireFormat<M>::kName; }) {
       return std::string(WireFormat<M>::kName);
     } else {
-      return M().GetTypeName();
+      return std::string(M().GetTypeName());
     }
   }
 

@@ -20,7 +20,7 @@ void DurableActorBase::ClearState() {
 
 absl::Status DurableActorBase::ParseStored(const actor::v1::StoredState& stored,
                                            google::protobuf::Message& into) const {
-  const std::string& type = into.GetDescriptor()->full_name();
+  const absl::string_view type = into.GetDescriptor()->full_name();
   if (stored.version() > SchemaVersion()) {
     return absl::FailedPreconditionError(absl::StrCat("its state has schema version ", stored.version(),
                                                       ", and this program knows only ", SchemaVersion()));
@@ -29,7 +29,7 @@ absl::Status DurableActorBase::ParseStored(const actor::v1::StoredState& stored,
     return absl::FailedPreconditionError(absl::StrCat("its state is a ", stored.type(), ", not a ", type));
   }
   return into.ParseFromString(stored.protobuf()) ? absl::OkStatus()
-                                                 : absl::DataLossError("its state is not a valid " + type);
+                                                 : absl::DataLossError(absl::StrCat("its state is not a valid ", type));
 }
 
 absl::Status DurableActorBase::CheckParses(const google::protobuf::Message& type, const std::string& bytes) {

@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "actor/actor.h"
 #include "cluster/app/messages.h"
@@ -196,7 +197,7 @@ Future<ResultOf<M>> TurnContext::Ask(std::string actor, const M& message, Nested
         } else if (R result; result.ParseFromString(reply->protobuf())) {
           resolve(std::move(result));
         } else {
-          resolve(absl::UnknownError("the reply is not a valid " + result.GetTypeName()));
+          resolve(absl::UnknownError(absl::StrCat("the reply is not a valid ", result.GetTypeName())));
         }
       });
   return std::move(future);

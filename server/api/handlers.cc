@@ -1,18 +1,19 @@
 #include "server/api/handlers.h"
 
+#include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 
 namespace troupe {
 
 absl::Status UnparsableCall(const google::protobuf::MessageLite& request) {
-  return Undelivered(CallError::MALFORMED, "the request is not a valid " + request.GetTypeName());
+  return Undelivered(CallError::MALFORMED, absl::StrCat("the request is not a valid ", request.GetTypeName()));
 }
 
 bool ParseOrFinish(const ApiCall& call, const std::string& bytes, google::protobuf::MessageLite& request) {
   if (request.ParseFromString(bytes)) return true;
-  call.rpc->Finish(call.options.calls_actor
-                       ? UnparsableCall(request)
-                       : absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
+  call.rpc->Finish(call.options.calls_actor ? UnparsableCall(request)
+                                            : absl::InvalidArgumentError(
+                                                  absl::StrCat("cannot parse the request as ", request.GetTypeName())));
   return false;
 }
 

@@ -50,7 +50,7 @@ std::set<std::string> ParameterNames(const google::protobuf::Message& message) {
   const google::protobuf::Descriptor& type = *message.GetDescriptor();
   std::set<std::string> names;
   for (int i = 0; i < type.field_count(); ++i) {
-    if (IsParameter(*type.field(i))) names.insert(type.field(i)->name());
+    if (IsParameter(*type.field(i))) names.emplace(type.field(i)->name());
   }
   return names;
 }

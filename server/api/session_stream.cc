@@ -3,6 +3,7 @@
 #include <functional>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "cluster/tracing/trace_context.h"
 #include "proto/rpc_status.h"
 
@@ -52,7 +53,7 @@ SessionStream::SessionStream(KvService& service, const std::shared_ptr<SessionBu
 void SessionStream::Take(const std::string& message) {
   kv::v1::SessionRequest request;
   if (!request.ParseFromString(message)) {
-    call_->Finish(absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
+    call_->Finish(absl::InvalidArgumentError(absl::StrCat("cannot parse the request as ", request.GetTypeName())));
   } else if (*draining_) {
     RejectSessionCalls(*call_, request, absl::UnavailableError("this node is stopping; nothing was done"));
   } else if (rounds_.DueSince(opened_in_round_)) {

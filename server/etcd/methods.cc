@@ -221,7 +221,7 @@ bool AllowsKeys(AccessControl& access, std::string_view operation, const Princip
 
 bool ParseUnchecked(const EtcdCall& call, const std::string& bytes, google::protobuf::MessageLite& request) {
   if (request.ParseFromString(bytes)) return true;
-  call.rpc->Finish(absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
+  call.rpc->Finish(absl::InvalidArgumentError(absl::StrCat("cannot parse the request as ", request.GetTypeName())));
   return false;
 }
 

@@ -8,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "proto/call_status.h"
 #include "proto/rpc_status.h"
 #include "server/api/filter_parts.h"
@@ -61,7 +62,7 @@ class GrpcGuard::Method {
   absl::StatusOr<std::string> Filter(const FilterContext& context, const std::string& message) const {
     const std::unique_ptr<google::protobuf::Message> request(handler_.request->New());
     if (!request->ParseFromString(message)) {
-      return absl::InvalidArgumentError("the request is not a valid " + request->GetTypeName());
+      return absl::InvalidArgumentError(absl::StrCat("the request is not a valid ", request->GetTypeName()));
     }
     if (absl::Status status = handler_.filter(context, *request); !status.ok()) return status;
     return request->SerializeAsString();

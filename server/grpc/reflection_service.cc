@@ -116,8 +116,8 @@ ServerReflectionResponse Answer(const ServerReflectionRequest& request, const st
 void AddReflection(std::map<std::string, RpcMethod>& methods) {
   // The two versions have the same messages on the wire.
   const std::set<std::string> versions = {
-      grpc::reflection::v1::ServerReflectionRequest::descriptor()->file()->service(0)->full_name(),
-      ServerReflectionRequest::descriptor()->file()->service(0)->full_name()};
+      std::string(grpc::reflection::v1::ServerReflectionRequest::descriptor()->file()->service(0)->full_name()),
+      std::string(ServerReflectionRequest::descriptor()->file()->service(0)->full_name())};
   std::set<std::string> services = versions;
   // "/package.Service/Method"
   for (const auto& [name, ignored] : methods) services.insert(name.substr(1, name.rfind('/') - 1));

@@ -64,7 +64,8 @@ absl::Status WaitingError(cluster::v1::NodeInfo node, const std::string& cluster
   reported.set_summary(Abridged(problem.summary));
   reported.set_remedy(problem.remedy);
   absl::Status error = absl::UnavailableError(absl::StrCat(reported.summary(), "; ", reported.remedy()));
-  error.SetPayload("type.googleapis.com/" + details.GetTypeName(), absl::Cord(details.SerializeAsString()));
+  error.SetPayload(absl::StrCat("type.googleapis.com/", details.GetTypeName()),
+                   absl::Cord(details.SerializeAsString()));
   return error;
 }
 

@@ -42,6 +42,9 @@ void ReleaseAfterConnecting(std::shared_ptr<grpc::Channel> channel, int checks_l
              });
 }
 
+// Current versions of gRPC deprecate this way to provide certificates, but Debian's versions have no other.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(const TlsContext* tls) {
   namespace experimental = grpc::experimental;
   if (tls == nullptr) return grpc::InsecureChannelCredentials();
@@ -59,6 +62,7 @@ std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(const TlsContext* tls)
   options.set_check_call_host(false);
   return experimental::TlsCredentials(options);
 }
+#pragma GCC diagnostic pop
 
 }  // namespace
 

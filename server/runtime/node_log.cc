@@ -59,6 +59,16 @@ std::string EscapeError(const std::string& message) {
   return absl::StrJoin(lines, "\n  ") + "\n";
 }
 
+// glog 0.7 replaces timestamp() with when().
+template <typename LogTime>
+absl::Time TimeOfLine(const LogTime& time) {
+  if constexpr (requires { time.when(); }) {
+    return absl::FromChrono(time.when());
+  } else {
+    return absl::FromTimeT(time.timestamp()) + absl::Microseconds(time.usec());
+  }
+}
+
 }  // namespace
 
 NodeLog::NodeLog(int fd) : fd_(fd), path_(PathOf(fd)) {
@@ -86,7 +96,9 @@ void NodeLog::TakeOver() {
   constexpr int kNeverToStderr = google::NUM_SEVERITIES;
   FLAGS_logtostderr = false;
   FLAGS_stderrthreshold = kNeverToStderr;
-  for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) google::SetLogDestination(severity, "");
+  for (int severity = 0; severity < google::NUM_SEVERITIES; ++severity) {
+    google::SetLogDestination(static_cast<google::LogSeverity>(severity), "");
+  }
   google::AddLogSink(this);
 }
 
@@ -128,7 +140,7 @@ void NodeLog::send(google::LogSeverity severity, const char*, const char* base_f
   Push({.severity = severity,
         .file = base_filename,
         .line = line,
-        .time = absl::FromTimeT(time.timestamp()) + absl::Microseconds(time.usec()),
+        .time = TimeOfLine(time),
         .message = std::string(message, size),
         .actor = internal::turn_mark.actor.load(std::memory_order_relaxed),
         .text = ToString(severity, base_filename, line, time, escaped.data(), escaped.size()) + "\n"});

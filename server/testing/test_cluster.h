@@ -24,6 +24,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "cluster/app/app.h"
 #include "troupe/actor/v1/actor.pb.h"
@@ -118,7 +119,7 @@ Outcome<ResultOf<M>> TestCluster::Ask(const std::string& actor, const M& message
     if (!reply.ok()) return reply.status();
     ResultOf<M> result;
     if (reply->message() == result.GetTypeName() && result.ParseFromString(reply->protobuf())) return result;
-    return absl::UnknownError("the reply is not a valid " + result.GetTypeName());
+    return absl::UnknownError(absl::StrCat("the reply is not a valid ", result.GetTypeName()));
   }
 }
 

@@ -93,7 +93,7 @@ void PrintActor(CommandCall call, Table& table, const KvApi::ActorView& actor) {
 // A node that is waiting to join fails the call, so that clients try other nodes first, and attaches its own status.
 std::optional<KvApi::ClusterStatus> StatusOfWaitingNode(const absl::Status& error) {
   cluster::v1::GetStatusResponse details;
-  const auto payload = error.GetPayload("type.googleapis.com/" + details.GetTypeName());
+  const auto payload = error.GetPayload(absl::StrCat("type.googleapis.com/", details.GetTypeName()));
   if (!payload.has_value() || !details.ParseFromString(std::string(*payload))) return std::nullopt;
   return FromWire(details);
 }

@@ -24,6 +24,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
 #include "durable/actors/durable_actor.h"
 #include "troupe/internal/v1/patterns.pb.h"
 #include "troupe/patterns/v1/saga.pb.h"
@@ -123,7 +124,8 @@ class Saga : public SagaBase {
   absl::Status NotifyEnded(Context& context) final {
     Input input;
     if (!state().input().UnpackTo(&input)) {
-      return absl::FailedPreconditionError("the saga's stored input is not a valid " + input.GetTypeName());
+      return absl::FailedPreconditionError(
+          absl::StrCat("the saga's stored input is not a valid ", input.GetTypeName()));
     }
     OnEnded(input, state().status(), context);
     return absl::OkStatus();

@@ -83,6 +83,29 @@ rocksdb::Status CheckRecordTypes(rocksdb::Env& env, const std::string& directory
   return rocksdb::Status::OK();
 }
 
+// The space reclaimer changes options on a full disk. Current versions of RocksDB no longer have this setting.
+template <typename Options>
+void TolerateOptionsFileErrors(Options& options) {
+  if constexpr (requires { options.fail_if_options_file_error; }) options.fail_if_options_file_error = false;
+}
+
+// Debian's versions of RocksDB return the database in a raw pointer, and current ones in a unique_ptr.
+template <typename Db>
+rocksdb::Status OpenInto(std::unique_ptr<Db>& db, const rocksdb::Options& options, const std::string& directory,
+                         bool read_only) {
+  const auto open = [&](auto* result) {
+    return read_only ? Db::OpenForReadOnly(options, directory, result) : Db::Open(options, directory, result);
+  };
+  if constexpr (requires { Db::OpenForReadOnly(options, directory, &db); }) {
+    return open(&db);
+  } else {
+    Db* raw = nullptr;
+    rocksdb::Status status = open(&raw);
+    db.reset(raw);
+    return status;
+  }
+}
+
 }  // namespace
 
 bool IsNumbered(const std::string& name, std::string_view extension) {
@@ -121,7 +144,7 @@ rocksdb::Options StrictOptions() {
   options.write_dbid_to_manifest = false;
   options.level_compaction_dynamic_level_bytes = false;
   options.compaction_readahead_size = 0;
-  options.fail_if_options_file_error = false;  // the space reclaimer changes options on a full disk
+  TolerateOptionsFileErrors(options);
 
   // Counts alone cost nearly nothing; to take the time of each call would cost a read some hundred nanoseconds.
   options.statistics = rocksdb::CreateDBStatistics();
@@ -225,12 +248,10 @@ absl::StatusOr<std::unique_ptr<rocksdb::DB>> OpenRocksDb(rocksdb::Options option
   }
   options.disable_auto_compactions = mode == OpenMode::kCompactionPaused;
   SurviveTruncatedTables(directory, options);
-  rocksdb::DB* db = nullptr;
   rocksdb::Status status = CheckRecordTypes(*options.env, directory);
   if (!status.ok()) return ToStatus(status, "open", directory);
-  status =
-      read_only ? rocksdb::DB::OpenForReadOnly(options, directory, &db) : rocksdb::DB::Open(options, directory, &db);
-  std::unique_ptr<rocksdb::DB> owned(db);
+  std::unique_ptr<rocksdb::DB> owned;
+  status = OpenInto(owned, options, directory, read_only);
   if (IsLocked(status)) {
     return absl::FailedPreconditionError(absl::StrCat(directory, " is open already: ", status.ToString()));
   }

@@ -39,7 +39,7 @@ class PinnedThreads::Thread final : public PlacedExecutor {
   // Gives turns to the actor until the thread's end.
   void Run(int messages_per_turn) {
     for (;;) {
-      const uint32_t seen = word_.fetch_and(~kReady, std::memory_order_acq_rel);
+      const uint32_t seen = word_.fetch_and(~(kReady | kAsleep), std::memory_order_acq_rel);
       if ((seen & kEnd) != 0) break;
       if ((seen & kReady) != 0) {
         runnable_->RunTurn(messages_per_turn);
@@ -47,7 +47,7 @@ class PinnedThreads::Thread final : public PlacedExecutor {
       } else if (hooks_.pending()) {
         hooks_.Run();
       } else {
-        word_.wait(0, std::memory_order_acquire);
+        WaitForBit();
       }
     }
     hooks_.Run();
@@ -56,11 +56,23 @@ class PinnedThreads::Thread final : public PlacedExecutor {
  private:
   static constexpr uint32_t kReady = 1;
   static constexpr uint32_t kEnd = 2;
+  static constexpr uint32_t kAsleep = 4;  // the thread must be woken; without it, Set needs no system call
 
   void Set(uint32_t bit) {
-    // seq_cst, so that notify_one's load of libstdc++'s waiter count cannot pass this store.
-    word_.fetch_or(bit, std::memory_order_seq_cst);
-    word_.notify_one();
+    if ((word_.fetch_or(bit, std::memory_order_acq_rel) & kAsleep) != 0) platform::WakeOne(word_);
+  }
+
+  // May return before a bit is set.
+  void WaitForBit() {
+    // In a conversation the next message comes within a few yields, which cost less than a sleep and a wake-up.
+    constexpr int kYieldsBeforeSleep = 4;
+    for (int i = 0; i < kYieldsBeforeSleep && word_.load(std::memory_order_relaxed) == 0; ++i) {
+      std::this_thread::yield();
+    }
+    uint32_t idle = 0;
+    if (word_.compare_exchange_strong(idle, kAsleep, std::memory_order_acq_rel)) {
+      platform::WaitOnWord(word_, kAsleep, platform::kNoTimeout);
+    }
   }
 
   std::atomic<uint32_t> word_{0};

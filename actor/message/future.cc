@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "actor/base/spin_pause.h"
+#include "actor/platform/platform.h"
 
 namespace troupe::internal {
 
@@ -25,8 +26,10 @@ void WaitForBits(std::atomic<uint32_t>& word, uint32_t bits, uint32_t asleep) {
   } while (std::chrono::steady_clock::now() < end);
   for (uint32_t seen = word.fetch_or(asleep, std::memory_order_acq_rel) | asleep; (seen & bits) == 0;
        seen = word.load(std::memory_order_acquire)) {
-    word.wait(seen, std::memory_order_acquire);
+    platform::WaitOnWord(word, seen, platform::kNoTimeout);
   }
 }
+
+void WakeWaiters(std::atomic<uint32_t>& word) { platform::WakeAll(word); }
 
 }  // namespace troupe::internal

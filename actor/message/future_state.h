@@ -65,8 +65,9 @@ class WaiterOf final : public Waiter<R> {
 };
 
 // Waits until one of `bits` is set: busily for a moment, since most answers come soon, then asleep. Sets `asleep`
-// before it sleeps; a thread that sets one of the bits and finds `asleep` set must notify.
+// before it sleeps; a thread that sets one of the bits and finds `asleep` set must call WakeWaiters.
 void WaitForBits(std::atomic<uint32_t>& word, uint32_t bits, uint32_t asleep);
+void WakeWaiters(std::atomic<uint32_t>& word);
 
 // The place where the answer, the deadline and the asker meet; the first to resolve the state wins. One word of flags
 // holds what has happened, so that answering an actor that already waits costs one atomic exchange.
@@ -93,11 +94,9 @@ class FutureState final : public Deadline {
     if (executor_ != nullptr) executor_->Disarm(*this);
     if ((before & kWaiter) != 0) return waiter_.release()->Answer(std::move(outcome));
     outcome_ = std::move(outcome);
-    // seq_cst, because libstdc++'s notify_all does nothing unless a seq_cst load finds a waiter. That load must not
-    // pass this store. It pairs with the waiter, which counts itself and then reads flags_ (WaitForBits).
-    const uint32_t meanwhile = flags_.fetch_or(kReady, std::memory_order_seq_cst);
+    const uint32_t meanwhile = flags_.fetch_or(kReady, std::memory_order_acq_rel);
     if ((meanwhile & kWaiter) != 0) return waiter_.release()->Answer(*std::move(outcome_));
-    if ((meanwhile & kAsleep) != 0) flags_.notify_all();
+    if ((meanwhile & kAsleep) != 0) WakeWaiters(flags_);
   }
 
   // The answering end has gone without an answer.

@@ -13,6 +13,7 @@ int os_sync_wait_on_address(void* address, uint64_t value, size_t size, uint32_t
 int os_sync_wait_on_address_with_timeout(void* address, uint64_t value, size_t size, uint32_t flags, uint32_t clock,
                                          uint64_t timeout_nanos);
 int os_sync_wake_by_address_any(void* address, size_t size, uint32_t flags);
+int os_sync_wake_by_address_all(void* address, size_t size, uint32_t flags);
 }
 
 namespace troupe::platform {
@@ -34,6 +35,8 @@ bool WaitOnWord(std::atomic<uint32_t>& word, uint32_t expected, std::chrono::nan
 }
 
 void WakeOne(std::atomic<uint32_t>& word) { os_sync_wake_by_address_any(&word, sizeof(word), kWithinProcess); }
+
+void WakeAll(std::atomic<uint32_t>& word) { os_sync_wake_by_address_all(&word, sizeof(word), kWithinProcess); }
 
 bool HasProcessBarrier() { return false; }
 

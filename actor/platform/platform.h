@@ -26,9 +26,11 @@ namespace troupe::platform {
 inline constexpr std::chrono::nanoseconds kNoTimeout = std::chrono::nanoseconds::max();
 
 // Sleeps while `word` is `expected`. Returns false after the timeout, and may return true early, without a reason.
+// Use this in place of std::atomic::wait, which loses wake-ups with MinGW's GCC 12.
 bool WaitOnWord(std::atomic<uint32_t>& word, uint32_t expected, std::chrono::nanoseconds timeout);
-// Wakes one thread that sleeps on `word`.
+// These wake threads that sleep on `word`. They use only its address, so the word may be gone by now.
 void WakeOne(std::atomic<uint32_t>& word);
+void WakeAll(std::atomic<uint32_t>& word);
 
 // Whether this process may call ProcessBarrier. The answer never changes.
 bool HasProcessBarrier();

@@ -8,6 +8,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tools/test_wait.h"
 
 namespace troupe::platform {
 namespace {
@@ -44,6 +45,23 @@ TEST(WaitOnWordTest, TwoThreadsWakeEachOther) {
   take_steps_from(0);
   odd.join();
   EXPECT_EQ(step, kSteps);
+}
+
+TEST(WaitOnWordTest, OneCallWakesAllThreads) {
+  constexpr uint32_t kThreads = 3;
+  std::atomic<uint32_t> word = 0;
+  std::atomic<uint32_t> started = 0;
+  std::vector<std::thread> threads(kThreads);
+  for (std::thread& thread : threads) {
+    thread = std::thread([&] {
+      ++started;
+      while (word == 0) EXPECT_TRUE(WaitOnWord(word, 0, std::chrono::minutes(1)));
+    });
+  }
+  YieldUntil("all threads have started", [&] { return started == kThreads; });
+  word = 1;
+  WakeAll(word);
+  for (std::thread& thread : threads) thread.join();
 }
 
 TEST(CoarseSteadyTimeTest, IsNeverAheadOfTheSteadyClock) {

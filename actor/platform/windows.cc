@@ -81,6 +81,8 @@ bool WaitOnWord(std::atomic<uint32_t>& word, uint32_t expected, std::chrono::nan
 
 void WakeOne(std::atomic<uint32_t>& word) { WakeByAddressSingle(&word); }
 
+void WakeAll(std::atomic<uint32_t>& word) { WakeByAddressAll(&word); }
+
 // Windows has FlushProcessWriteBuffers, but it does nothing under Wine 8, where two threads could then hold one lock.
 bool HasProcessBarrier() { return false; }
 

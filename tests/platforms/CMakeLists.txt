@@ -59,7 +59,7 @@ foreach(folder IN ITEMS platform base mailbox timers executor message metrics ce
   target_compile_options(${folder}_test PRIVATE -w -O0)
   target_link_libraries(${folder}_test PRIVATE Troupe::testkit GTest::gmock)
   add_test(NAME ${folder} COMMAND ${folder}_test "--gtest_filter=-${linux_only_cases}" WORKING_DIRECTORY "${root}")
-  set_tests_properties(${folder} PROPERTIES TIMEOUT 600)
+  set_tests_properties(${folder} PROPERTIES TIMEOUT 300)
 endforeach()
 
 foreach(example IN ITEMS greeter supervised_worker)

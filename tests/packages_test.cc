@@ -3,7 +3,8 @@
 #include <glog/logging.h>
 #include <google/protobuf/stubs/common.h>
 #include <grpcpp/grpcpp.h>
-#include <rocksdb/db.h>
+#include <rocksdb/sst_file_reader.h>
+#include <rocksdb/sst_file_writer.h>
 #include <rocksdb/version.h>
 #include <xxhash.h>
 
@@ -30,16 +31,18 @@ TEST(PackagesTest, GrpcIsRecentEnough) { EXPECT_THAT(grpc::Version(), IsVersionA
 
 TEST(PackagesTest, RocksDbReadsWhatItWrote) {
   EXPECT_THAT(rocksdb::GetRocksVersionAsString(), IsVersionAtLeast("7.8.3"));
-  std::string directory = absl::StrCat(std::getenv("TEST_TMPDIR"), "/db");
-  rocksdb::Options options;
-  options.create_if_missing = true;
-  rocksdb::DB* raw = nullptr;
-  ASSERT_TRUE(rocksdb::DB::Open(options, directory, &raw).ok());
-  std::unique_ptr<rocksdb::DB> db(raw);
-  ASSERT_TRUE(db->Put({}, "k", "v").ok());
-  std::string value;
-  ASSERT_TRUE(db->Get({}, "k", &value).ok());
-  EXPECT_EQ(value, "v");
+  const std::string path = absl::StrCat(std::getenv("TEST_TMPDIR"), "/table.sst");
+  const rocksdb::Options options;
+  rocksdb::SstFileWriter writer(rocksdb::EnvOptions(), options);
+  ASSERT_TRUE(writer.Open(path).ok());
+  ASSERT_TRUE(writer.Put("k", "v").ok());
+  ASSERT_TRUE(writer.Finish().ok());
+  rocksdb::SstFileReader reader(options);
+  ASSERT_TRUE(reader.Open(path).ok());
+  const std::unique_ptr<rocksdb::Iterator> row(reader.NewIterator({}));
+  row->SeekToFirst();
+  ASSERT_TRUE(row->Valid());
+  EXPECT_EQ(row->value().ToString(), "v");
 }
 
 TEST(PackagesTest, XxhashIsTheSameFunctionForEver) { EXPECT_EQ(XXH3_64bits("user:1", 6), 0x3b577afd7fed9501U); }

@@ -44,7 +44,7 @@ void SetMessage(CounterOp op, actor::v1::Call& call) {
   counter::v1::Add add;
   add.set_n(1);
   call.set_message("troupe.counter.v1.Add");
-  add.SerializeToString(call.mutable_protobuf());
+  (void)add.SerializeToString(call.mutable_protobuf());
 }
 
 ServerFrame::Failure FailureOf(CallError::Reason reason, CallError::Delivery delivery, const std::string& message) {

@@ -80,7 +80,7 @@ internal::v1::NextInFrame& FrameRuns::NewEntry() {
 
 bool FrameRuns::AppendEntry(const std::string& address, Peer& peer) {
   // Two serialized messages in a row parse as one, which has the repeated fields of both.
-  tail_.SerializeToString(&encoded_);
+  (void)tail_.SerializeToString(&encoded_);
   if (!transport_.Append(address, Lane::kActors, peer.run->frame, encoded_)) {
     peer.run.reset();
     return false;

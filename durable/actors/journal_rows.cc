@@ -37,9 +37,9 @@ std::vector<JournalRow> EncodeJournalRows(const google::protobuf::RepeatedPtrFie
       continue;
     }
     internal::v1::EventList list;
-    for (auto event = first; event != end; ++event) event->SerializeToString(list.add_events());
+    for (auto event = first; event != end; ++event) (void)event->SerializeToString(list.add_events());
     row.value.push_back(kEventListMarker);
-    list.AppendToString(&row.value);
+    (void)list.AppendToString(&row.value);
   }
   return rows;
 }

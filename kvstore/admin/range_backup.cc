@@ -127,7 +127,7 @@ void RangeReader::Read(kv::v1::HashShardRequest request, Done<kv::v1::HashShardR
   }
   kv::v1::HashShardResponse all;
   all.mutable_hashes()->Swap(request.mutable_hashes());
-  all.mutable_hashes()->Resize(buckets, 0);
+  while (all.hashes_size() < buckets) all.add_hashes(0);
 
   const kv::v1::HoldShardResponse& held = views_.shards(pass->index);
   const auto offset = static_cast<int>(held.first_bucket() - first);

@@ -28,7 +28,7 @@ void SerializeWatchResponse(etcdserverpb::WatchResponse response, const EventWin
     response.set_fragment(end != selection.events.end());
     std::string& message = messages.emplace_back();
     message.reserve(bytes + EventWindow::kFramingBytes);
-    response.AppendToString(&message);
+    (void)response.AppendToString(&message);
     for (; event != end; ++event) {
       uint8_t framing[16] = {kEventsTag};
       const uint8_t* after = google::protobuf::io::CodedOutputStream::WriteVarint64ToArray(event->size(), framing + 1);

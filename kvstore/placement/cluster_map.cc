@@ -151,7 +151,7 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     row.set_unpaced_catch_up(map.unpaced_catch_up);
   }
   std::string bytes(1, legacy ? kLegacyRow : kVersionedRow);
-  row.AppendToString(&bytes);
+  (void)row.AppendToString(&bytes);
   return bytes;
 }
 

@@ -44,7 +44,7 @@ Future<DeleteRangeResponse> BeginRange(Router& router, const kv::v1::DeleteRange
   DeleteRangeToken start;
   start.set_prefix(request.prefix());
   start.set_dry_run(request.dry_run());
-  start.mutable_revisions()->Resize(map.size(), 0);
+  while (std::cmp_less(start.revisions_size(), map.size())) start.add_revisions(0);
   using Token = absl::StatusOr<DeleteRangeToken>;
   const auto revisions = std::make_shared<FanIn<Token>>(std::move(start), [done = std::move(done)](Token all) mutable {
     all.ok() ? done(ResponseWith(*all, 0)) : done(AsReadError(all.status()));

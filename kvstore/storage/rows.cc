@@ -19,7 +19,7 @@ constexpr char kPartialEntryVersion = 2;
 
 std::string Encode(const google::protobuf::MessageLite& message, char version = kVersion) {
   std::string row(1, version);
-  message.AppendToString(&row);
+  (void)message.AppendToString(&row);
   return row;
 }
 

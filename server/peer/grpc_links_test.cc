@@ -12,6 +12,7 @@
 #include <future>
 #include <thread>
 
+#include "absl/strings/str_cat.h"
 #include "cluster/transport/tcp_transport_test_node.h"
 #include "server/peer/link_wire.h"
 #include "server/rpc/rpc_server.h"
@@ -314,7 +315,8 @@ TEST(LinkWireTest, AgreesWithTheGeneratedCode) {
 
   const auto* service = batch.GetDescriptor()->file()->service(0);
   for (const Lane lane : kAllLanes) {
-    EXPECT_EQ(LinkMethodName(lane), "/" + service->full_name() + "/" + service->method(static_cast<int>(lane))->name());
+    EXPECT_EQ(LinkMethodName(lane),
+              absl::StrCat("/", service->full_name(), "/", service->method(static_cast<int>(lane))->name()));
   }
 }
 

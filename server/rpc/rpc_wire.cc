@@ -28,7 +28,7 @@ MessageStart ReadMessageStart(std::string_view prefix) {
 
 std::string WriteMessage(const google::protobuf::MessageLite& message) {
   std::string bytes = WritePrefix(message.ByteSizeLong());
-  message.AppendToString(&bytes);
+  (void)message.AppendToString(&bytes);
   return bytes;
 }
 

@@ -3,7 +3,7 @@
 //   fuzz TARGET [-FLAG=VALUE...] CORPUS   adds the seeds to the directory CORPUS, then fuzzes
 //   fuzz TARGET FILE                      runs one input
 #include <glog/logging.h>
-#include <google/protobuf/stubs/logging.h>
+#include <google/protobuf/message_lite.h>
 
 #include <algorithm>
 #include <cstdint>
@@ -14,6 +14,14 @@
 #include "absl/strings/str_cat.h"
 #include "tests/fuzz/mutate.h"
 #include "tests/fuzz/targets.h"
+
+// Since release 22, Protobuf logs through Abseil.
+#if GOOGLE_PROTOBUF_VERSION >= 4022000
+#include "absl/log/globals.h"
+static void SilenceProtobuf() { absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal); }
+#else
+static void SilenceProtobuf() { google::protobuf::SetLogHandler(nullptr); }
+#endif
 
 extern "C" int LLVMFuzzerRunDriver(int* argc, char*** argv, int (*run)(const uint8_t* data, size_t size));
 extern "C" size_t LLVMFuzzerMutate(uint8_t* data, size_t size, size_t max_size);
@@ -84,7 +92,7 @@ int main(int argc, char** argv) {
   }
   FLAGS_minloglevel = google::FATAL;
   FLAGS_logtostderr = true;
-  google::protobuf::SetLogHandler(nullptr);
+  SilenceProtobuf();
   if (std::filesystem::is_directory(argv[argc - 1])) WriteSeeds(argv[argc - 1]);
   std::vector<std::string> defaults = DefaultFlags();
   std::vector<char*> arguments = {argv[0]};

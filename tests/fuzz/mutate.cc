@@ -31,7 +31,7 @@ int PickField(const UnknownFieldSet& fields, Random& random) {
     const UnknownField& field = fields.field(picked);
     UnknownFieldSet nested;
     const bool is_message = field.type() == UnknownField::TYPE_LENGTH_DELIMITED &&
-                            ParseAfterPrefix(field.length_delimited(), nested).has_value();
+                            ParseAfterPrefix(std::string(field.length_delimited()), nested).has_value();
     if (is_message || tries == 4) return picked;
   }
 }
@@ -42,7 +42,9 @@ void MutateField(UnknownField& field, Random& random, const MutateBytes& mutate_
   } else if (field.type() == UnknownField::TYPE_FIXED64) {
     field.set_fixed64(MutatedNumber(field.fixed64(), random));
   } else if (field.type() == UnknownField::TYPE_LENGTH_DELIMITED) {
-    MutateMessage(*field.mutable_length_delimited(), random, mutate_bytes);
+    std::string content(field.length_delimited());
+    MutateMessage(content, random, mutate_bytes);
+    field.set_length_delimited(content);
   }
 }
 
@@ -64,14 +66,17 @@ void MutateMessage(std::string& bytes, Random& random, const MutateBytes& mutate
     case 2:
       fields.AddVarint(new_number, MutatedNumber(1, random));
       break;
-    case 3:
-      mutate_bytes(*fields.AddLengthDelimited(new_number));
+    case 3: {
+      std::string content;
+      mutate_bytes(content);
+      fields.AddLengthDelimited(new_number, content);
       break;
+    }
     default:
       MutateField(*fields.mutable_field(picked), random, mutate_bytes);
   }
   std::string message;
-  fields.SerializeToString(&message);
+  (void)fields.SerializeToString(&message);
   bytes.replace(*prefix, std::string::npos, message);
 }
 

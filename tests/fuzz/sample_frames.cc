@@ -23,7 +23,7 @@ using AddSample = std::function<void(const std::string& kind, const std::string&
 void SampleControl(const std::string& bytes, const AddSample& add) {
   pb::SwimMessage message;
   CHECK(message.ParseFromString(bytes));
-  add(pb::SwimMessage::descriptor()->FindFieldByNumber(message.body_case())->name(), bytes);
+  add(std::string(pb::SwimMessage::descriptor()->FindFieldByNumber(message.body_case())->name()), bytes);
   if (message.has_join_answer()) {
     const pb::SwimJoinAnswer answer = message.join_answer();
     *message.mutable_sync()->mutable_table() = answer.table();
@@ -44,7 +44,7 @@ void SampleActors(const std::string& bytes, std::map<uint64_t, std::string>& ask
     return add((frame.answer().code() == 0 ? "answer to " : "error for ") + asked[frame.answer().ask()], bytes);
   }
   if (!frame.has_deliver())
-    return add(pb::ActorFrame::descriptor()->FindFieldByNumber(frame.kind_case())->name(), bytes);
+    return add(std::string(pb::ActorFrame::descriptor()->FindFieldByNumber(frame.kind_case())->name()), bytes);
   const pb::Deliver deliver = frame.deliver();
   asked[deliver.ask()] = deliver.message();
   add(deliver.message(), bytes);

@@ -152,7 +152,7 @@ class RandomClient {
     return [this, then, value](absl::StatusOr<Response> response) {
       if (!std::exchange(busy_, false)) return;
       if (!response.ok()) return OnError(response.status(), value);
-      OnReply(response->header().revision(), response->GetTypeName());
+      OnReply(response->header().revision(), std::string(response->GetTypeName()));
       then(*response);
     };
   }

@@ -45,7 +45,7 @@ absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
     actors_.needed_version = std::max(actors_.needed_version, VersionNeededByRow(row.kind, row.key, row.value));
     one.Clear();
     AddSystemRows({&row, 1}, one);
-    one.AppendToString(&pending_);
+    (void)one.AppendToString(&pending_);
     ++pending_rows_;
   }
   return absl::OkStatus();

@@ -17,7 +17,7 @@ absl::Status BackupSpool::Add(const std::vector<BackupApi::Key>& keys) {
     one.Clear();
     AddBackupKey(key, one);
     const size_t before = bucket.buffered.size();
-    one.AppendToString(&bucket.buffered);
+    (void)one.AppendToString(&bucket.buffered);
     const std::string_view added = std::string_view(bucket.buffered).substr(before);
     bucket.checksum.Add(added);
     bucket.hash.Add(key.key, key.value, key.version, key.ttl_ms != 0);

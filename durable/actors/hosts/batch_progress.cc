@@ -30,7 +30,7 @@ void BatchProgress::Report() {
     results_.set_idle_timeout_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(rules_->idle_timeout)));
     if (names_host_) *results_.mutable_host() = HostIdOf(handle_.node(), worker());
   }
-  absl::StatusOr<pb::TurnResults> results(absl::in_place);
+  absl::StatusOr<pb::TurnResults> results = pb::TurnResults();
   results->Swap(&results_);
   if (closed_ && !error_.ok()) results = error_;
   Reply<pb::TurnResults> reply = std::move(reply_);

@@ -35,7 +35,7 @@ internal::v1::SagaJsonMessage PlannedJson(const JsonMessage& message) {
 
 // Null for a protobuf message.
 const internal::v1::SagaJsonMessage* AsPlannedJson(const google::protobuf::Message& planned) {
-  return google::protobuf::DynamicCastToGenerated<internal::v1::SagaJsonMessage>(&planned);
+  return dynamic_cast<const internal::v1::SagaJsonMessage*>(&planned);
 }
 
 void RequestPlanned(const std::string& participant, const google::protobuf::Message& planned, uint64_t tag,
@@ -102,7 +102,7 @@ Duration TimeoutOfStep(const internal::v1::SagaState::Step& step) {
 SagaPlan& SagaPlan::Step(std::string participant, const Message& action, const Message& compensation,
                          Duration timeout) {
   Step(std::move(participant), action);
-  steps_.rbegin()->mutable_compensation()->PackFrom(compensation);
+  (void)steps_.rbegin()->mutable_compensation()->PackFrom(compensation);
   steps_.rbegin()->set_timeout_ms(absl::ToInt64Milliseconds(timeout));
   return *this;
 }
@@ -110,7 +110,7 @@ SagaPlan& SagaPlan::Step(std::string participant, const Message& action, const M
 SagaPlan& SagaPlan::Step(std::string participant, const Message& action) {
   internal::v1::SagaState::Step& step = *steps_.Add();
   step.set_participant(std::move(participant));
-  step.mutable_action()->PackFrom(action);
+  (void)step.mutable_action()->PackFrom(action);
   return *this;
 }
 
@@ -126,7 +126,7 @@ SagaPlan& SagaPlan::Step(std::string participant, const JsonMessage& action) {
 absl::StatusOr<SagaStatus> SagaBase::Start(const google::protobuf::Message& input, absl::StatusOr<SagaPlan> plan,
                                            Context& context) {
   if (!plan.ok()) return plan.status();
-  mutable_state().mutable_input()->PackFrom(input);
+  (void)mutable_state().mutable_input()->PackFrom(input);
   *mutable_state().mutable_steps() = std::move(plan->steps_);
   if (absl::Status valid = CheckSaga(state(), context); !valid.ok()) return valid;
   // Responses to an earlier saga of this name, which was deleted, may still arrive.

@@ -50,7 +50,7 @@ void ViewUpdater::MarkBehind(const std::string& source) { FindOrAdd(source).set_
 
 void ViewUpdater::StoreInto(internal::v1::ProjectedView& stored) && {
   if (error_.empty()) {
-    updated_.mutable_view()->PackFrom(*view_);
+    (void)updated_.mutable_view()->PackFrom(*view_);
     if (updated_.ByteSizeLong() <= kMaxViewBytes) {
       stored = std::move(updated_);
       return;

@@ -323,8 +323,9 @@ TEST(EtcdRowsTest, TheStoredFormat) {
             "0000000000000008000000046b76");
   for (size_t size = 0; size < event.size(); ++size) EXPECT_FALSE(DecodeEvent(event.substr(0, size)).has_value());
   const RowKeys keys("n");
-  EXPECT_EQ(keys.Older("k", {9, 1}), "o{n}" + absl::HexStringToBytes("00016b000000000000000900000001"));
-  EXPECT_EQ(keys.Attachment(5, "k"), "a{n}" + absl::HexStringToBytes("00000000000000056b"));
+  EXPECT_EQ(absl::BytesToHexString(keys.Older("k", {9, 1})),
+            absl::BytesToHexString("o{n}") + "00016b000000000000000900000001");
+  EXPECT_EQ(absl::BytesToHexString(keys.Attachment(5, "k")), absl::BytesToHexString("a{n}") + "00000000000000056b");
   EXPECT_EQ(KeyspaceOfRow(keys.Latest("{x}")), "n");
   for (const char* other : {"", "k}", "k{n", "x{n}", "h{n}k"}) EXPECT_EQ(KeyspaceOfRow(other), "");
 }

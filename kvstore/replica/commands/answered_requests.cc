@@ -192,7 +192,7 @@ std::vector<AnswersRow> AnsweredRequests::Export(uint64_t clock) const {
   for (const auto& [index, answers] : by_entry) {
     if (rows.empty() || rows.back().row.size() >= kRowBytes) rows.emplace_back();
     rows.back().index = index;
-    answers.AppendToString(&rows.back().row);
+    (void)answers.AppendToString(&rows.back().row);
   }
   return rows;
 }

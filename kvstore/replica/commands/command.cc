@@ -140,7 +140,7 @@ void ClearNewerThan(char format, WriteKey& write) {
 std::string Encode(char format, uint64_t clock, const internal::v1::ShardCommand& command) {
   std::string bytes(1, format);
   AppendBigEndian(bytes, clock, kHeader - 1);
-  command.AppendToString(&bytes);
+  (void)command.AppendToString(&bytes);
   return bytes;
 }
 

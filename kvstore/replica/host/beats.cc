@@ -75,7 +75,7 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
   }
   std::string bytes;
   AppendBigEndian(bytes, clock_->Now(now), kClockBytes);
-  beat.AppendToString(&bytes);
+  (void)beat.AppendToString(&bytes);
   return bytes;
 }
 

@@ -106,7 +106,7 @@ std::string EncodeRaftFrame(const std::string& cluster_id, uint64_t clock, const
     if (message.shard_clock.has_value()) EncodeReading(*message.shard_clock, *out.mutable_shard_clock());
   }
   std::string bytes(1, kVersion);
-  frame.AppendToString(&bytes);
+  (void)frame.AppendToString(&bytes);
   return bytes;
 }
 
@@ -159,7 +159,7 @@ std::string EncodeTermFrame(const std::string& cluster_id, const TermMessage& me
     }
   }
   std::string bytes(1, kTermFrame);
-  frame.AppendToString(&bytes);
+  (void)frame.AppendToString(&bytes);
   return bytes;
 }
 

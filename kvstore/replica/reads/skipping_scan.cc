@@ -17,9 +17,9 @@ constexpr size_t kSkippingStepBytes = 256 << 10;
 // Reading a row costs about as much as this many bytes of it.
 constexpr size_t kSkippedRowOverhead = 64;
 
-bool LacksField(const std::string& message, std::span<const uint32_t> path) {
+bool LacksField(std::string_view message, std::span<const uint32_t> path) {
   google::protobuf::UnknownFieldSet fields;
-  if (path.empty() || !fields.ParseFromString(message)) return false;
+  if (path.empty() || !fields.ParseFromArray(message.data(), static_cast<int>(message.size()))) return false;
   for (int i = 0; i < fields.field_count(); ++i) {
     const google::protobuf::UnknownField& field = fields.field(i);
     if (std::cmp_not_equal(field.number(), path.front())) continue;

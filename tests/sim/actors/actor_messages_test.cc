@@ -91,7 +91,7 @@ class ActorMessagesTest : public WorkerFixture {
   }
   SagaStatus::Phase PhaseOf(const std::string& saga) {
     SagaStatus status;
-    status.ParseFromString(cluster_.Await(Begin(CallTo(saga, GetSagaStatus()))).value().protobuf());
+    (void)status.ParseFromString(cluster_.Await(Begin(CallTo(saga, GetSagaStatus()))).value().protobuf());
     return status.phase();
   }
 };

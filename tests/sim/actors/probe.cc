@@ -116,7 +116,7 @@ class Scripted : public Base {
   void Handle(const actor::v1::Response& response, TurnContext&) {
     if (response.timed_out()) return Append(absl::StrCat("timeout ", response.tag()));
     Log reply;
-    reply.ParseFromString(response.reply().protobuf());
+    (void)reply.ParseFromString(response.reply().protobuf());
     Append(absl::StrCat("response ", response.tag(), " ",
                         absl::StatusCodeToString(static_cast<absl::StatusCode>(response.code())), " ",
                         reply.entries_size(), response.reply().has_json() ? " " : "", response.reply().json()));

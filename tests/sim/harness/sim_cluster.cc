@@ -20,7 +20,7 @@ constexpr Duration kRequestTimeout = absl::Seconds(5);
 template <typename Message>
 Message OverTheWire(const Message& message) {
   Message copy;
-  copy.ParseFromString(message.SerializeAsString());
+  (void)copy.ParseFromString(message.SerializeAsString());
   return copy;
 }
 

@@ -354,7 +354,7 @@ TEST_F(SplitRoutingTest, AForgedTokenIsRejectedAndChangesNoRoute) {
   for (const int shards : {0, 3, 5, 1024, 1025}) {
     troupe::internal::v1::DeleteRangeToken token;
     token.set_prefix("k");
-    token.mutable_revisions()->Resize(shards, 100);
+    for (int i = 0; i < shards; ++i) token.add_revisions(100);
     const std::string request = "prefix: 'k' token: '" + absl::WebSafeBase64Escape(token.SerializeAsString()) + "'";
     EXPECT_EQ(End(Begin(&KvService::DeleteRange, request)).status().code(), absl::StatusCode::kInvalidArgument);
   }

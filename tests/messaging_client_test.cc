@@ -1,6 +1,10 @@
 // MessagingClient and VirtualActorClient, with a node in this process. tests/process/failover/cpp_messaging_test.py
 // has their failovers.
+#include <glog/logging.h>
+#include <unistd.h>
+
 #include <atomic>
+#include <cstdio>
 #include <filesystem>
 #include <functional>
 #include <memory>
@@ -23,6 +27,22 @@ namespace {
 using enum absl::StatusCode;
 
 constexpr absl::Duration kLong = absl::Seconds(50);
+
+// Returns the first 64 KiB that any thread writes to stderr while `action` runs.
+std::string StderrOf(const std::function<void()>& action) {
+  std::FILE* const file = std::tmpfile();
+  CHECK(file != nullptr);
+  const int original = dup(STDERR_FILENO);
+  dup2(fileno(file), STDERR_FILENO);
+  action();
+  dup2(original, STDERR_FILENO);
+  close(original);
+  std::string text(64 << 10, '\0');
+  std::rewind(file);
+  text.resize(std::fread(text.data(), 1, text.size(), file));
+  std::fclose(file);
+  return text;
+}
 
 void WaitUntil(const std::function<bool()>& condition) {
   const absl::Time deadline = absl::Now() + kLong;
@@ -175,9 +195,7 @@ TEST_F(MessagingClientTest, AGapIsLoggedUnlessTheProgramHandlesIt) {
   const auto log_of = [&](const ConsumeOptions& options) {
     EXPECT_EQ(topic.Rewind("c", 1, kLong), absl::OkStatus());
     const auto leave = [](const TopicRecord&) { return absl::AbortedError(""); };
-    ::testing::internal::CaptureStderr();
-    EXPECT_EQ(topic.Consume("c", leave, options, kLong).code(), kAborted);
-    return ::testing::internal::GetCapturedStderr();
+    return StderrOf([&] { EXPECT_EQ(topic.Consume("c", leave, options, kLong).code(), kAborted); });
   };
   const auto has_gap = ::testing::HasSubstr("c of the topic log has missed records, because retention has deleted 2");
   EXPECT_THAT(log_of({}), has_gap);

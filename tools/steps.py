@@ -5,6 +5,7 @@ from collections.abc import Callable
 from functools import partial
 
 import actions
+import current_libraries
 import llvm
 import platforms
 import sdks
@@ -194,6 +195,8 @@ LONG = [
          about="builds and tests in a Debian 13 root, and resumes"),  # stands for the steps of DEBIAN13
     Step("arm64", platforms.arm64, "test arm64",
          about="cross-compiles, and runs the actor, Raft and storage tests and clusters under QEMU"),
+    Step("libraries", current_libraries.check, "test quick",
+         about="checks the syntax of the C++ sources against conda-forge's current libraries, with micromamba"),
     Step("image", actions.image, "test image", flags="--prebuilt to install the .deb in dist/ instead of compiling",
          about="builds deploy/Dockerfile and runs compose.yaml, as root"),
     Step("container", platforms.container, "test container", flags="--cold for a new image and an empty cache",

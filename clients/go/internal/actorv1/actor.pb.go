@@ -774,7 +774,8 @@ type Call struct {
 	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	// The message's full protobuf name, or its last part ("Add") if that is unique among the actor's messages.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	// At most 1 MiB. The reply uses the same encoding. No payload means the JSON {}.
+	// At most 1 MiB. The reply uses the same encoding. Without a payload, an SDK's actor gets no argument, a C++ actor
+	// gets an empty message, and the reply is JSON.
 	// Nodes store and forward JSON for an SDK's actors byte for byte, here and in replies. Its whitespace is significant:
 	// the Python SDK marks the type of a string by following it with a tab, one to five spaces and a tab.
 	//

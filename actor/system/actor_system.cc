@@ -59,7 +59,8 @@ void ActorSystem::ReportStall(const internal::StalledTurn& turn) {
     return hidden == 0 ? "" : absl::StrCat("stalls: ", hidden, " more lines were not shown");
   });
   if (shown) {
-    LOG(WARNING) << stall.actor << (stall.over ? " held a worker for " : " has been holding a worker for ")
+    LOG(WARNING) << stall.actor
+                 << (stall.over ? " held a worker thread for " : " has been holding a worker thread for ")
                  << absl::FormatDuration(absl::Trunc(stall.lasted, absl::Milliseconds(1))) << " with "
                  << (stall.message_type.empty() ? "a hook or continuation" : stall.message_type);
   }

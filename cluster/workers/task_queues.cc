@@ -51,7 +51,7 @@ absl::StatusOr<uint64_t> TaskQueues::Add(api::SubmitRequest request) {
 
 absl::Status TaskQueues::CheckCapacity(const api::SubmitRequest& request, size_t bytes) const {
   const auto full = [&](size_t limit, const char* unit) {
-    return Undelivered(CallError::OVERLOADED, absl::StrCat("the queue of pool ", QuotedExcerpt(request.pool()),
+    return Undelivered(CallError::OVERLOADED, absl::StrCat("the queue of worker pool ", QuotedExcerpt(request.pool()),
                                                            " is full: a node holds at most ", limit, " ", unit,
                                                            "; retry later, or add workers"));
   };

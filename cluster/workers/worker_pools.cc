@@ -107,7 +107,7 @@ std::shared_ptr<void> WorkerPools::Submit(messaging::v1::SubmitRequest request, 
     if (!absl::IsDeadlineExceeded(response.status())) return done(std::move(response));
     if (const auto table = weak.lock()) table->Cancel(submission);
     done(CallFailure(CallError::TIMEOUT, CallError::MAYBE_DELIVERED,
-                     absl::StrCat("pool ", QuotedExcerpt(pool),
+                     absl::StrCat("worker pool ", QuotedExcerpt(pool),
                                   " did not finish the tasks in time; check that it has workers, or allow more time")));
   });
   return std::make_shared<SubmitHandle>(table_, submission);

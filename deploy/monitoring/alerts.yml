@@ -301,7 +301,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} workers of type {{ $labels.type }} have no usable place, because their handlers hang."
+          summary: "{{ $value }} workers of type {{ $labels.type }} have no usable concurrency slot, because their handlers hang."
           description: "Restart the workers that troupe status names, and give their handlers' blocking calls a timeout."
       - alert: TroupeInboxesBlocked
         expr: sum by (job, type) (troupe_virtual_blocked_inboxes) > 0

@@ -38,7 +38,7 @@ std::string QuotedPoolKey(const std::string& key) {
 }
 
 absl::Status DamagedPoolError() {
-  return absl::DataLossError("a row of the pool is missing or damaged: replace the value, or restore a backup");
+  return absl::DataLossError("a row of the state pool is missing or damaged: replace the value, or restore a backup");
 }
 
 }  // namespace troupe

@@ -37,7 +37,7 @@ constexpr Duration kPoolPurgePause = absl::Milliseconds(20);
 
 absl::StatusOr<uint64_t> PoolQuotaOf(uint64_t requested) {
   if (requested <= kMaxPoolQuota) return requested == 0 ? kDefaultPoolQuota : requested;
-  return absl::InvalidArgumentError(absl::StrCat("a pool's quota is at most ", kMaxPoolQuota, " bytes"));
+  return absl::InvalidArgumentError(absl::StrCat("a state pool's quota is at most ", kMaxPoolQuota, " bytes"));
 }
 
 class StatePoolActor : public DurableActor<pb::StoredPool> {
@@ -101,7 +101,7 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
   absl::StatusOr<api::UpdateStateResponse> Handle(const api::UpdateStateRequest& request, Context& context) {
     if (!StatePoolExists(state())) return Missing(context);
     if (request.if_version() != 0 && request.if_version() != state().version()) {
-      return absl::FailedPreconditionError(absl::StrCat("the pool has version ", state().version(), ", not ",
+      return absl::FailedPreconditionError(absl::StrCat("the state pool has version ", state().version(), ", not ",
                                                         request.if_version(), ": read it again, and retry"));
     }
     api::UpdateStateResponse response;
@@ -186,12 +186,13 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     if (absl::Status edited = edit(tree); !edited.ok() || rows.lacking()) return edited;
     if (JsonBytesOf(pool) > pool.quota_bytes()) {
       return absl::OutOfRangeError(absl::StrCat("the document would have ", JsonBytesOf(pool),
-                                                " bytes, and the pool's quota is ", pool.quota_bytes(),
+                                                " bytes, and the state pool's quota is ", pool.quota_bytes(),
                                                 ": remove values, or raise it with `troupe pool quota`"));
     }
     // A pool's first version counts, since the garbage of its deletion cannot be refused.
     if (backlog == PoolBacklog::kFull && (pool.garbage_size() > garbage_before || !StatePoolExists(pool))) {
-      return absl::ResourceExhaustedError("the pool is still purging what was removed from it: retry in a moment");
+      return absl::ResourceExhaustedError(
+          "the state pool is still purging what was removed from it: retry in a moment");
     }
     // The owner may learn of the cluster's version later than the node that has accepted a large quota.
     if (absl::Status stored = tree.Store(rows.allowed() || pool.quota_bytes() > kDefaultPoolQuota); !stored.ok()) {

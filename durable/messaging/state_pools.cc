@@ -114,7 +114,9 @@ Task<api::ListStatePoolsResponse> ListPoolsFrom(BackingActors pools, std::string
   response.set_next_page_token(page->next_token);
   for (const auto& [name, state] : page->states) {
     pb::StoredPool stored;
-    if (!stored.ParseFromString(state)) co_return absl::DataLossError("cannot parse the pool " + QuotedExcerpt(name));
+    if (!stored.ParseFromString(state)) {
+      co_return absl::DataLossError("cannot parse the state pool " + QuotedExcerpt(name));
+    }
     api::ListStatePoolsResponse::Pool& pool = *response.add_pools();
     pool.set_pool(name);
     pool.set_version(stored.version());

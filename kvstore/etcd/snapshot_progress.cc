@@ -8,7 +8,7 @@
 namespace troupe::etcd {
 
 std::string SnapshotProgress::Text() const {
-  const std::string subject = "a snapshot of keyspace " + keyspace;
+  const std::string subject = "an etcd snapshot of keyspace " + keyspace;
   if (phase == Phase::kWaiting) return subject + " waits for its turn";
   if (phase == Phase::kMeasuring) return absl::StrCat(subject, " has measured ", SizeText(total_bytes));
   return absl::StrCat(subject, " has sent ", 100 * sent_bytes / total_bytes, "% of ", SizeText(total_bytes));

@@ -124,7 +124,7 @@ void Replica::Handle(RaftTick, Context& context) {
   // A restarted leader may need this replica's log to commit anything newer. A repair puts its snapshot under that log.
   if (p.snapshots.TakeDiscarded() && p.gate.state_dropped()) {
     return context.Fail(
-        absl::UnavailableError("the replica has dropped its data, and the snapshot is older than its log"));
+        absl::UnavailableError("the replica has dropped its data, and the Raft snapshot is older than its log"));
   }
   const Instant now = context.Now();
   p.quiescence.SetStall(p.progress.Tick(*p.raft, p.state.applied_index()));
@@ -215,7 +215,7 @@ void Replica::DropOutdatedState(Context& context) {
   p.gate.OnStateDropped();
   p.state.Pause();
   *host_.condemned = p.state.id().value();  // if this actor restarts, it may still find the state intact
-  host_.healed(shard_, "drops its outdated data to make space, and waits for a snapshot");
+  host_.healed(shard_, "drops its outdated data to make space, and waits for a Raft snapshot");
   replica::DropState(host_.disk, p.state.id(), context);
 }
 
@@ -379,7 +379,7 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
 void Replica::Handle(ConvertLayout, Reply<ConversionProgress> reply, Context& context) {
   if (!parts_->raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
   if (parts_->splitter.copying()) return reply(absl::UnavailableError("a split is copying the rows"));
-  if (parts_->gate.state_dropped()) return reply(absl::UnavailableError("the replica waits for a snapshot"));
+  if (parts_->gate.state_dropped()) return reply(absl::UnavailableError("the replica waits for a Raft snapshot"));
   auto done = [this, context, reply = std::move(reply)](absl::StatusOr<ConversionProgress> progress) mutable {
     if (!RestartIfDamaged(progress.status(), context)) Advance(context);
     reply(std::move(progress));

@@ -62,7 +62,7 @@ absl::StatusOr<uint32_t> StateRepair::NextSource(const std::vector<raft::Replica
     return damaged_->damage;
   }
   if (attempts_ == 0)
-    host_.healed(shard_, absl::StrCat("is being rebuilt from a snapshot, because ", damaged_->damage.message()));
+    host_.healed(shard_, absl::StrCat("is being rebuilt from a Raft snapshot, because ", damaged_->damage.message()));
   return nodes[attempts_++ % nodes.size()];
 }
 

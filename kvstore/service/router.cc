@@ -416,7 +416,7 @@ Future<ResultOf<M>> Router::AskHolderOrLeader(ShardId shard, uint64_t view, M me
   const absl::StatusOr<Address<Replica>> holder = cluster_.Lookup<Replica>(ReplicaName(shard, node));
   if (holder.ok()) return holder->Ask(std::move(message), timeout);
   return ResolvedFuture<ResultOf<M>>(
-      absl::AbortedError(absl::StrCat("the snapshot of ", ShardName(shard), " was on ", node,
+      absl::AbortedError(absl::StrCat("the read snapshot of ", ShardName(shard), " was on ", node,
                                       ", which has stopped or given up that replica; start again")));
 }
 

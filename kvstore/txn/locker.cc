@@ -110,8 +110,8 @@ absl::Status Locker::WhyNotLocked(const LockRequest& request, const LockRound& r
       // The last counts, since a lower shard may only not have released this request's previous attempt yet.
       why = absl::UnavailableError(
           absl::StrCat("the keys in ", ShardName(request.parts[i].shard),
-                       " could not be locked in time, because of other transactions or a snapshot; nothing was done; "
-                       "try again, and see `troupe status` if it persists"));
+                       " could not be locked in time, because of other transactions or a read snapshot; nothing was "
+                       "done; try again, and see `troupe status` if it persists"));
     }
   }
   return why;

@@ -42,7 +42,7 @@ Task<ClusterSnapshot> SnapshotTaker::Take(Instant deadline) {
     co_await SleepUntil(executor, retry);
   }
   co_return absl::UnavailableError(
-      absl::StrCat("no snapshot could be taken in time (", failure.message(),
+      absl::StrCat("no read snapshot could be taken in time (", failure.message(),
                    "); it needs all shards, and a cluster takes one per second; try again"));
 }
 

@@ -94,7 +94,7 @@ Placement
   --replace-after=TIME        rebuild a node's replicas elsewhere once it has been down for this
                               long, from 1s to 720h, or off (default 5m); give all nodes the same
                               value
-  --snapshot-rate=SIZE        bytes per second for outgoing snapshots, and for splits
+  --snapshot-rate=SIZE        bytes per second for outgoing Raft snapshots, and for splits
                               (default 64MiB)
 
 Failure detection: raise these on all nodes if the network is slower than a LAN
@@ -176,8 +176,8 @@ constexpr std::string_view kTuningHelp =
   --threads=N                 worker threads, 1 to 1024 (default: one for each available CPU)
   --memory=SIZE               budget for caches, queues and virtual actors, at least 256MiB
                               (default: the memory of the machine or cgroup)
-  --pin-threads=CPUS          bind each worker to one CPU: on, off (default), or a list such as
-                              0-3,8
+  --pin-threads=CPUS          bind each worker thread to one CPU: on, off (default), or a list
+                              such as 0-3,8
   --peer-transport=grpc|tcp   protocol for dialling other nodes; tcp has lower latency, and every
                               node accepts both (default grpc)
 

@@ -36,7 +36,7 @@ function summary(actor) {
 
 function state({durable, state: stored, written_ms: written, journal}) {
   if (!durable) return quiet('This type keeps its state only in memory.');
-  if (!stored) return quiet(journal ? 'No snapshot yet.' : 'No state is stored.');
+  if (!stored) return quiet(journal ? 'No state snapshot yet.' : 'No state is stored.');
   return [stored.json ? jsonBlock(stored.json) : undecoded(stored),
     quiet(`${stored.type === 'json' ? 'JSON' : stored.type}, schema version ${stored.schema_version}, ${bytes(stored.size_bytes)}`,
       journal && `, as of event ${number(journal.snapshot)}`, '. Last commit: ', dateTime(written), '.')];

@@ -109,7 +109,7 @@ void AddDurableTypes(VirtualRuntime& runtime, MetricsText& page) {
     const MetricsText::Labels labels = {{"type", type}};
     const size_t here = hosts.FindLocal(type) != nullptr ? 1 : hosts.workers().ConnectionsOf(type).size();
     page.Gauge("troupe_virtual_hosts",
-               "Workers of a durable type that are connected to this node, or 1 if it is built in.", labels,
+               "SDK workers of a durable type that are connected to this node, or 1 if it is built in.", labels,
                static_cast<double>(here));
     page.Gauge("troupe_virtual_backlog",
                "Messages in inboxes, and overdue reminders, in the shards that this node leads.", labels,
@@ -139,8 +139,8 @@ void AddStalledWorkers(VirtualRuntime& runtime, MetricsText& page) {
   }
   for (const auto& [type, workers] : by_type) {
     page.Gauge("troupe_virtual_stalled_workers",
-               "Workers on this node whose places have all been held by cancelled handlers for 30 s.", {{"type", type}},
-               workers);
+               "SDK workers on this node whose concurrency slots have all been held by cancelled handlers for 30 s.",
+               {{"type", type}}, workers);
   }
 }
 
@@ -170,15 +170,15 @@ void AddExecutor(const ThreadExecutor& executor, const ActorSystemStats& actors,
 }
 
 void AddWorkerPools(const WorkerPoolStats& stats, MetricsText& page) {
-  page.Gauge("troupe_pool_workers", "Workers connected to this node.", {}, static_cast<double>(stats.workers));
-  page.Gauge("troupe_pool_tasks_queued", "Tasks submitted to this node that wait for a worker.", {},
+  page.Gauge("troupe_pool_workers", "Pool workers connected to this node.", {}, static_cast<double>(stats.workers));
+  page.Gauge("troupe_pool_tasks_queued", "Tasks submitted to this node that wait for a pool worker.", {},
              static_cast<double>(stats.queued));
-  page.Gauge("troupe_pool_tasks_running", "Tasks that this node's workers hold.", {},
+  page.Gauge("troupe_pool_tasks_running", "Tasks that this node's pool workers hold.", {},
              static_cast<double>(stats.running));
-  page.Counter("troupe_pool_tasks_completed_total", "Results from this node's workers, including errors.", {},
+  page.Counter("troupe_pool_tasks_completed_total", "Results from this node's pool workers, including errors.", {},
                static_cast<double>(stats.completed));
-  page.Counter("troupe_pool_tasks_redelivered_total", "Tasks given to this node's workers after another was lost.", {},
-               static_cast<double>(stats.redelivered));
+  page.Counter("troupe_pool_tasks_redelivered_total", "Tasks given to this node's pool workers after another was lost.",
+               {}, static_cast<double>(stats.redelivered));
   page.Counter("troupe_pool_submits_rejected_total", "Submits that found a queue on this node full.", {},
                static_cast<double>(stats.rejected));
 }

@@ -118,7 +118,7 @@ void AddTransactions(const TxnCounters& counters, const States& states, MetricsT
   page.Counter("troupe_txn_resolved_total",
                "Times that this node finished or aborted a transaction that its coordinator had left for a second.", {},
                static_cast<double>(counters.resolved));
-  page.Counter("troupe_cluster_snapshots_total", "Snapshots of the whole cluster that this node has taken.", {},
+  page.Counter("troupe_cluster_snapshots_total", "Read snapshots of the whole cluster that this node has taken.", {},
                static_cast<double>(counters.snapshots));
 }
 
@@ -145,7 +145,7 @@ void AddRaft(const States& states, const LogWriter& log, const EventLog& events,
   const auto count = [&events](NodeEvent::Kind kind) { return static_cast<double>(events.CountOf(kind)); };
   page.Counter("troupe_raft_elections_won_total", "Leader elections won by replicas on this node.", {},
                count(NodeEvent::Kind::kElection));
-  page.Counter("troupe_raft_snapshots_fetched_total", "Snapshots received from other nodes.", {},
+  page.Counter("troupe_raft_snapshots_fetched_total", "Raft snapshots received from other nodes.", {},
                count(NodeEvent::Kind::kSnapshot));
   const LogWriter::Rounds rounds = log.rounds();
   page.Seconds("troupe_log_round_seconds", "Time to write and sync one batch to the Raft logs, in seconds.", {},
@@ -258,8 +258,8 @@ void AddKeyspaces(etcd::EtcdService& service, MetricsText& page) {
                {}, static_cast<double>(counts.events_scanned));
   uint64_t unsent = 0;
   for (const etcd::SnapshotProgress& each : service.snapshots()) unsent += each.total_bytes - each.sent_bytes;
-  page.Gauge("troupe_etcd_snapshot_remaining_bytes", "Bytes that running snapshots have measured, and not yet sent.",
-             {}, static_cast<double>(unsent));
+  page.Gauge("troupe_etcd_snapshot_remaining_bytes",
+             "Bytes that running etcd snapshots have measured, and not yet sent.", {}, static_cast<double>(unsent));
   for (const etcd::OwnedKeyspace& owned : service.host().Owned()) {
     const auto gauge = [&](const char* name, const char* help, uint64_t value) {
       page.Gauge(name, help, {{"keyspace", owned.name}, {"shard", absl::StrCat(owned.shard)}},

@@ -40,10 +40,10 @@ void LogPinning(const ThreadPlacement& placement) {
     cpus.insert(worker.cpus.begin(), worker.cpus.end());
     if (worker.numa_node.has_value()) nodes.insert(*worker.numa_node);
   }
-  LOG(INFO) << "workers are pinned to CPUs " << FormatCpuList({cpus.begin(), cpus.end()})
+  LOG(INFO) << "worker threads are pinned to CPUs " << FormatCpuList({cpus.begin(), cpus.end()})
             << (nodes.empty() ? "" : " on NUMA nodes " + FormatCpuList({nodes.begin(), nodes.end()}));
   LOG_IF(WARNING, cpus.size() < placement.workers.size())
-      << "pinned workers share CPUs, since there are " << placement.workers.size() << " for " << cpus.size()
+      << "pinned worker threads share CPUs, since there are " << placement.workers.size() << " for " << cpus.size()
       << "; lower --threads, or allow more CPUs";
 }
 

@@ -38,8 +38,8 @@ std::vector<Problem> StallWarningsOf(const std::vector<pb::StalledWorker>& worke
   for (const pb::StalledWorker& worker : workers) {
     if (warnings.size() == kMaxNamedWorkers) {
       warnings.push_back(
-          {.summary =
-               Counted(workers.size() - kMaxNamedWorkers, "more worker has", "more workers have") + " no usable place",
+          {.summary = Counted(workers.size() - kMaxNamedWorkers, "more worker has", "more workers have") +
+                      " no usable place (concurrency slot)",
            .remedy = "restart the named workers to see the others"});
       break;
     }
@@ -47,7 +47,8 @@ std::vector<Problem> StallWarningsOf(const std::vector<pb::StalledWorker>& worke
         {.summary = absl::StrCat("the worker ", QuotedExcerpt(worker.client()), " of the actor ",
                                  worker.types_size() == 1 ? "type " : "types ", absl::StrJoin(worker.types(), ", "),
                                  " on node ", worker.node(),
-                                 " has no usable place: its handlers were cancelled, but have not returned"),
+                                 " has no usable place (concurrency slot): its handlers were cancelled, but have not "
+                                 "returned"),
          .remedy = "restart that worker, and give its handlers' blocking calls a timeout"});
   }
   return warnings;

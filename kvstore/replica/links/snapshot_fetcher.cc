@@ -27,7 +27,7 @@ constexpr size_t kMinImportBytes = 1 << 20;
 // shard's size, only another transfer can find that out.
 constexpr Duration kLearnedNeedLasts = absl::Minutes(1);
 constexpr Duration kUnreportedNeedLasts = absl::Minutes(30);
-constexpr char kSnapshotDoesNotFit[] = "the snapshot does not fit above the disk reserve";
+constexpr char kSnapshotDoesNotFit[] = "the Raft snapshot does not fit above the disk reserve";
 constexpr char kGone[] = "the other node is gone";
 
 // The hashes of what the state has at these places. A piece that cannot be read has none, and so is sent again.

@@ -15,7 +15,7 @@ absl::Status ShardBarrier::LapsedError() const {
 
 absl::Status ShardBarrier::Drain(uint64_t token, raft::Term term, Instant now, Instant lapses) {
   if (token == token_) return active() ? absl::OkStatus() : LapsedError();
-  if (active() || now < next_admitted_) return absl::ResourceExhaustedError("another snapshot is being taken");
+  if (active() || now < next_admitted_) return absl::ResourceExhaustedError("another read snapshot is being taken");
   if (limits_rate_) next_admitted_ = now + kInterval;
   stage_ = Stage::kDraining;
   token_ = token;

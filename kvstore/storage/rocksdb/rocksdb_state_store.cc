@@ -228,7 +228,7 @@ bool RocksDbStateStore::MayHaveSoleReplica() {
 
 absl::Status RocksDbStateStore::CheckWritable() {
   // An ingestion holds up all writes until it has synced the manifest, even those with no_slowdown.
-  if (ingestions_ > 0) return absl::UnavailableError("a snapshot is being ingested");
+  if (ingestions_ > 0) return absl::UnavailableError("a Raft snapshot is being ingested");
   const rocksdb::Status damage = damage_->status();
   if (damage.ok() || tolerates_damage_) return absl::OkStatus();
   // With this error the node replaces the whole store from other replicas.

@@ -56,11 +56,11 @@ class EtcdSnapshotTest(SnapshotsTest, tls_cluster.TlsTest):
         self.fill_several_pages(client)
         responses = self.slow_client(n1).Snapshot()
         read = next(each for each in responses if each.blob)
-        self.assertRegex(self.troupe(n1, "status"), r"a snapshot of keyspace default has sent \d\d?% of 1\d")
+        self.assertRegex(self.troupe(n1, "status"), r"an etcd snapshot of keyspace default has sent \d\d?% of 1\d")
         self.assertTrue(0 < n1.metric("troupe_etcd_snapshot_remaining_bytes") <= read.remaining_bytes)
         download(responses)
-        n1.await_log("a snapshot of keyspace default has sent 100% of .*, and has ended")
-        self.assertNotIn("a snapshot", self.troupe(n1, "status"))
+        n1.await_log("an etcd snapshot of keyspace default has sent 100% of .*, and has ended")
+        self.assertNotIn("an etcd snapshot", self.troupe(n1, "status"))
 
     def test_an_import_from_a_pipe_keeps_keys_revisions_and_leases(self):
         source = self.save_sample()

@@ -58,7 +58,7 @@ class PinningTest(node.NodeTest):
         n1 = self.start_node("--pin-threads", "--threads=3", tracer=["taskset", "-c", str(LAST)])
         self.assert_serves(n1)
         self.assertEqual({tuple(cpus) for _, cpus in threads(n1)}, {(LAST,)})
-        node.wait_until("the warning is logged", lambda: "pinned workers share CPUs" in n1.log())
+        node.wait_until("the warning is logged", lambda: "pinned worker threads share CPUs" in n1.log())
 
     def test_a_node_on_two_numa_nodes_serves_also_after_losing_a_cpu(self) -> None:
         two_nodes = node.clean_environment(HWLOC_SYNTHETIC=f"package:2 [numa] core:1 pu:1(indexes={FIRST},{LAST})")

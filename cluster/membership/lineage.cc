@@ -134,6 +134,8 @@ bool Lineage::Update(Session& session, const Stamp& stamp) const {
   const bool is_news = !session.self_passed.has_value() || session.self_checked != stamp.seen().token();
   session.self_passed = !stamp.has_seen() || HasPassed(stamp.seen());
   session.self_checked = stamp.seen().token();
+  // A stamp from before the peer has checked a mark carries no verdict. If it arrives late, it must not erase the
+  // verdict of a newer stamp, or the peer would count as unchecked again.
   if (stamp.checked() != 0) {
     session.peer_passed = stamp.passed();
     session.peer_checked = stamp.checked();

@@ -139,8 +139,11 @@ void WatchMultiplexer::Answer(Request& request) {
 }
 
 void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, bool denied) {
+  // FetchPage passes this key to the leader, which would take an empty one for all keys, and ignore `range_end`.
   if (request.key().empty()) request.set_key(std::string(1, '\0'));
   const int64_t now = feed_->revision();
+  // The feed may learn of a compaction before it has the events up to that revision. Those after `now` are new to this
+  // watch, so the compaction must not cost them their previous values.
   EventFilter filter = FilterForWatch(request, std::min(feed_->compacted(), now));
   ReadReservation registration = feed_->Register(kBytesOfWatch + kCopiesOfWatchedKey * request.ByteSizeLong());
 

@@ -159,6 +159,8 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
   // state already keep Evaluate from applying them, and the entry's operations, a second time.
   if (const uint64_t done = std::exchange(next.batch.change.applied->partial_requests, 0); done > 0) {
     next.batch.outcomes.emplace_back(done);
+    // This batch replaces the stored row of the entry's answers. While the new row was only buffered, the store would
+    // go on returning the old one (BufferedStateStore::Answers), and a replica that restarts would miss answers.
     next.batch.change.deferrable = false;
   }
   // The children of a split are made from the sealed state, so later entries only advance the applied index.
@@ -361,6 +363,8 @@ void ShardStateMachine::CutPart() {
   EntryBatch& part = pending_->part.emplace();
   part.change = std::exchange(batch.change, {.applied = batch.change.applied});
   part.recorded = std::exchange(batch.recorded, {});
+  // The next part replaces the row of this entry's answers. A buffer would merge the answers of earlier batches into
+  // that row, so they would be lost from the stored deduplication table.
   part.change.deferrable = false;
   // The part ends within the entry, so its applied point is the entry before, plus a number of requests. After a
   // restart, StartBatch continues from there.

@@ -135,6 +135,8 @@ bool Activation::InboxCanRun(const ActorTime& now) const {
 
 bool Activation::NeedsOnlyPlace() const {
   const pb::ActorQueue& inbox = record_.head().inbox();
+  // An owner counts a blocked inbox only once it has loaded the actor (ShardCensus). If that actor were in the backlog,
+  // a new owner would not report it until the actor's turn came.
   // A suspect that waits for its isolation must not hold up the others.
   return outbox_.queue().empty() && !deletion_.has_work() && !inbox.blocked() && inbox_.crashes() <= 1;
 }

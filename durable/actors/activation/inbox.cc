@@ -30,7 +30,9 @@ constexpr uint32_t kMaxLoadDoublings = 6;
 // An inbox is reported as blocked after this many stalls. Fewer are usual while an application starts, or in a burst of
 // messages.
 constexpr uint32_t kStallsOfBlockedInbox = 3;
-// New reminders may be refused once an inbox holds this multiple of its limits in memory.
+// New reminders may be refused once an inbox holds this multiple of its limits in memory. Ticks enter even a full
+// inbox, so they need a limit of their own. With a factor of 1, an inbox that is full of other messages would leave
+// them no space, and every ask that sets a reminder would be refused.
 constexpr size_t kTickLimitFactor = 2;
 
 // Whether the handler has decided, or the message or its turn is invalid, so that another attempt is pointless.
@@ -65,9 +67,13 @@ void Inbox::Load(std::vector<pb::QueuedMessage> messages, bool in_process) {
   suspect_through_ = record_.head().last_suspect();
   if (in_process) {
     // If a handler crashed the last owner, that owner had no chance to record the suspects. So every message that one
-    // batch could have held is a suspect.
+    // batch could have held is a suspect. Those in memory are counted by position, since cancelled ticks leave gaps in
+    // their numbers. If they are too few, the batch may have gone on into the overflow, whose messages can run before a
+    // commit has recorded their move into memory.
     const uint64_t last = messages.size() >= kMaxTurnsInBatch ? messages[kMaxTurnsInBatch - 1].sequence()
                                                               : overflow_.first() + kMaxTurnsInBatch;
+    // A message that has yet to arrive has crashed nothing. As a suspect, it would need a batch and a commit of its
+    // own.
     suspect_through_ = std::max(suspect_through_, std::min(last, queue_.status().last()));
   }
   queue_.Load(std::move(messages));

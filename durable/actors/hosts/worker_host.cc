@@ -28,6 +28,8 @@ constexpr Duration kWorkerTickInterval = absl::Seconds(1);
 // A worker is reported as stalled after this time without a usable place.
 constexpr Duration kWorkerStallTime = absl::Seconds(30);
 
+// Batches and queries are sent only to a worker that has declared their type. But after an exception this actor
+// restarts with no types, while it keeps its address and its mailbox.
 absl::Status NotHostedError(const std::string& actor) {
   return Undelivered(CallError::HOST_UNAVAILABLE, "the worker that hosted " + actor + " has left");
 }

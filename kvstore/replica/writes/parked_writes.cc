@@ -131,6 +131,8 @@ bool ParkedWrites::MustWait(const Entry& waiter, Instant now) {
   const WriteKeys& request = waiter->request;
   // The retry of a committed request gets its stored outcomes, whoever holds its rows now.
   if (state_.HasAnswered(request.id)) return false;
+  // A plain write takes no locks, so it can neither starve a waiter nor hold up a drain, and needs no space for an
+  // intent.
   if (request.part == nullptr) return WaitsForHolders(waiter, now);
   // A repeated Lock only fetches its vote, and must not wait for its own locks.
   if (locks_.Find(request.part->attempt) != nullptr) return false;
@@ -141,10 +143,15 @@ bool ParkedWrites::MustWait(const Entry& waiter, Instant now) {
     waiter->position = ahead->position + 1;
     return true;
   }
+  // A turn is timed from here, and only for a Lock that was behind another. ExpectedWait multiplies a turn by the
+  // position, so a turn that included the time further back would count that wait twice.
   if (waiter->position > kFrontOfLockQueue) waiter->reached_front = now;
   waiter->position = kFrontOfLockQueue;
   // If younger Locks took the space as it became free, small intents could keep a large one out forever.
   if (const Entry first = lacks_space_.lock(); first != nullptr && WaitQueue::OldestFirst()(first, waiter)) return true;
+  // A drain ends only when no intent is left, so new Locks could prolong it forever. The wait for space relies on
+  // holders that yield, which none does before cluster version 12. So a Lock without an age passes, and gets kBusy from
+  // the state machine if its intent does not fit.
   return draining_ || WaitsForHolders(waiter, now) || (request.HasAge() && WaitsForSpace(waiter));
 }
 

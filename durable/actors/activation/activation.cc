@@ -271,10 +271,9 @@ int64_t Activation::TakeWakeTime(const ActorTime& now) {
 
 bool Activation::idle(const ActorTime& now) const {
   const bool inbox_runs = (InboxCanRun(now) && !in_backlog_) || inbox_.overflow().reading();
-  const bool outbox_runs = outbox_.active() && (record_.head().due_ms() == kDueNow || !record_.shortage().total);
   if (deletion_.has_work() || outbox_.requests().expiring()) return false;
   return loaded_ && calls_.empty() && turns_.idle() && !turns_.loads_rows() && record_.commits().idle() &&
-         !inbox_runs && !outbox_runs;
+         !inbox_runs && !outbox_.active();
 }
 
 size_t Activation::MemoryUsage() const {

@@ -2,6 +2,8 @@
 // posix.cc has what the first two share. The build chooses among them, so no other file depends on the system.
 //
 // Only source files include this header, and it includes none of the system's: <windows.h> defines hundreds of macros.
+//
+// Read next: linux.cc, the only implementation that has every feature, and platform_test.cc, which all must pass.
 #ifndef TROUPE_ACTOR_PLATFORM_PLATFORM_H_
 #define TROUPE_ACTOR_PLATFORM_PLATFORM_H_
 

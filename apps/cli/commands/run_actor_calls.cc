@@ -44,7 +44,7 @@ CallAdvice AdviceFor(CommandCall call, const std::string& name, const absl::Stat
     case CallError::OVERLOADED:
       if (is_virtual) {
         return {ExitCode::kRefused,
-                "troupe status names full disks; if troupe actor describe shows full queues, send fewer messages"};
+                "if troupe actor describe shows full queues, send fewer messages; troupe status names full disks"};
       }
       return {ExitCode::kRefused, "send fewer messages at a time; troupe actors shows the mailboxes"};
     case CallError::HOST_UNAVAILABLE:

@@ -67,9 +67,8 @@ absl::Status CheckVolatileTurnLimits(const std::string& actor, const internal::v
 }
 
 absl::Status SuspendedError(const std::string& actor, absl::string_view fault) {
-  return Undelivered(
-      CallError::SUSPENDED,
-      absl::StrCat(actor, " is suspended until a program runs that can read its data, which is kept: ", fault));
+  return Undelivered(CallError::SUSPENDED,
+                     absl::StrCat(actor, " is suspended, and keeps its data until a program can read it: ", fault));
 }
 
 absl::Status NestedChangeError(const internal::v1::TurnBatch::Turn& ask, const std::string& actor) {

@@ -58,10 +58,10 @@ absl::Status CheckDeclaration(const WorkerType& type, TurnServices& services) {
 absl::Status UnknownMethodError(const WorkerType& type, const std::string& actor, const std::string& method) {
   const auto name = [](std::string* out, const auto& message) { out->append(QuotedExcerpt(message.name())); };
   const std::string accepted = absl::StrJoin(DescribePublicMethods(type), ", ", name);
-  return Undelivered(
-      CallError::UNKNOWN_MESSAGE,
-      absl::StrCat(actor, " has no message ", QuotedExcerpt(method), ": it accepts ",
-                   accepted.empty() ? "only internal messages, such as the steps of workflows" : accepted));
+  const std::string detail = accepted.empty() ? " for clients: only actors and workflows may send it messages"
+                                              : absl::StrCat(": it accepts ", accepted);
+  return Undelivered(CallError::UNKNOWN_MESSAGE,
+                     absl::StrCat(actor, " has no message ", QuotedExcerpt(method), detail));
 }
 
 absl::Status HandlerError(const InvocationResult::Turn& turn) {

@@ -194,7 +194,7 @@ func (w *worker) takes(a *actor) bool {
 func (w *worker) checkCapable(a *actor, m *message) *failure {
 	t := w.types[a.typeName]
 	if a.schemaVersion > cmp.Or(t.SchemaVersion, 1) || a.unreadable[w] != "" {
-		return refusal(suspended, "%s is suspended until a program runs that can read its data, which is kept: %s",
+		return refusal(suspended, "%s is suspended, and keeps its data until a program can read it: %s",
 			a.name, cmp.Or(a.unreadable[w], "its schema version is above the worker's"))
 	}
 	return checkMethod(t, a, m)

@@ -391,7 +391,7 @@ class _LocalRuntime:
     async def _invoke(
         self, actor: StoredActor, turn: pb.Invocation.Turn, declared: pb.HostRequest.Type, link: Link
     ) -> pb.InvocationResult.Turn:
-        suspended = f"{actor.name} is suspended until a program runs that can read its data, which is kept"
+        suspended = f"{actor.name} is suspended, and keeps its data until a program can read it"
         if actor.schema_version > max(declared.schema_version, 1):
             raise refusal("SUSPENDED", f"{suspended}: its schema version is {actor.schema_version}")
         limit = (declared.turn_timeout_ms or _DEFAULT_TURN_MS) / 1000

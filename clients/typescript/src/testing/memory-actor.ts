@@ -208,7 +208,7 @@ export class MemoryActor {
         throw new CallFailure("CONNECTION_LOST", `the worker that hosts ${name} has disconnected`, "MAYBE_DELIVERED");
       }
       if (!turn) {
-        const text = `${name} is suspended until a program runs that can read its data: ${result.stateError}`;
+        const text = `${name} is suspended, and keeps its data until a program can read it: ${result.stateError}`;
         this.suspended = { worker, failure: new CallFailure("SUSPENDED", text) };
         return undefined;
       }

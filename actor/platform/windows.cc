@@ -15,16 +15,17 @@
 namespace troupe::platform {
 namespace {
 
-using ExitCallbacks = std::vector<void (*)()>;
+using ExitCallbackList = std::vector<void (*)()>;
 
-// The key under which a thread keeps its ExitCallbacks. MinGW's GCC keeps thread_local variables under another key, and
-// the destructors of keys run in the order in which the keys were made. So this key is made before any static object
-// can touch a thread_local variable. If it came second, the callbacks would find new variables, and memory would leak.
+// The key under which a thread keeps its ExitCallbackList. MinGW's GCC keeps thread_local variables under another key,
+// and the destructors of keys run in the order in which the keys were made. So this key is made before any static
+// object can touch a thread_local variable. If it came second, the callbacks would find new variables, and memory would
+// leak.
 pthread_key_t exit_callbacks_key;
 
 [[gnu::constructor(101)]] void MakeExitCallbacksKey() {
   pthread_key_create(&exit_callbacks_key, [](void* value) {
-    const std::unique_ptr<ExitCallbacks> callbacks(static_cast<ExitCallbacks*>(value));
+    const std::unique_ptr<ExitCallbackList> callbacks(static_cast<ExitCallbackList*>(value));
     for (const auto callback : *callbacks) callback();
   });
 }
@@ -115,9 +116,9 @@ absl::Status SetThreadAffinity(const std::vector<int>& /*cpus*/) {
 }
 
 void CallAtThreadExit(void (*callback)()) {
-  auto* callbacks = static_cast<ExitCallbacks*>(pthread_getspecific(exit_callbacks_key));
+  auto* callbacks = static_cast<ExitCallbackList*>(pthread_getspecific(exit_callbacks_key));
   if (callbacks == nullptr) {
-    callbacks = new ExitCallbacks;
+    callbacks = new ExitCallbackList;
     pthread_setspecific(exit_callbacks_key, callbacks);
   }
   callbacks->push_back(callback);

@@ -166,7 +166,9 @@ class HttpsTest(HttpsCase):
         done = self.curl("--cert", foreign + "/admin.crt", "--key", foreign + "/admin.key", url)
         self.assertEqual(done.stdout, b"")
         self.assertIn(b"alert", done.stderr)
-        self.assertEqual(self.metrics()["troupe_tls_failed_handshakes_total"], 1)
+        # The alert reaches curl before the node counts the failure.
+        counted = node.wait_until("it is counted", lambda: self.metrics()["troupe_tls_failed_handshakes_total"])
+        self.assertEqual(counted, 1)
 
     def test_transitional_mode_serves_both_and_keeps_the_host_check(self):
         self.start("--tls-mode=transitional")

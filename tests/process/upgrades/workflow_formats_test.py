@@ -81,7 +81,8 @@ class Format15Test(scale_cluster.ScaleTest):
 
     def assert_has_etcd_users(self, at):
         anonymous = etcd_api.connect(self, at)
-        node.wait_until("a login is needed", lambda: etcd_users.outcome(anonymous.Range, key=b"a") == etcd_users.NO_USER)
+        no_user = etcd_users.NO_USER
+        node.wait_until("a login is needed", lambda: etcd_users.outcome(anonymous.Range, key=b"a") == no_user)
         pg1 = etcd_users.log_in(anonymous, "pg1")
         self.assertEqual(etcd_users.outcome(pg1.Put, key=b"/pg1/a"), etcd_users.OK)
         self.assertEqual(etcd_users.outcome(pg1.Put, key=b"/pg2/a"), etcd_users.DENIED)

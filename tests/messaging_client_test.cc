@@ -38,7 +38,7 @@ std::string StderrOf(const std::function<void()>& action) {
   dup2(original, STDERR_FILENO);
   close(original);
   std::string text(64 << 10, '\0');
-  std::rewind(file);
+  CHECK_EQ(std::fseek(file, 0, SEEK_SET), 0);
   text.resize(std::fread(text.data(), 1, text.size(), file));
   std::fclose(file);
   return text;

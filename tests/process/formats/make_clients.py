@@ -14,6 +14,7 @@ import socket
 import sys
 import tempfile
 import uuid
+from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
@@ -70,8 +71,13 @@ def second_run(endpoint: str, etcd: str, backup: pathlib.Path) -> None:
     cli(endpoint, "backup", str(backup))
 
 
-def main(version: str) -> None:
-    archive = HERE / f"clients-{version}.tgz"
+def record(
+    archive: pathlib.Path, flushed: Callable[[str, str], None], logged: Callable[[str, str, pathlib.Path], None]
+) -> None:
+    """Runs a node twice, and packs its directory and a backup.
+
+    `flushed` and `logged` get the node's gRPC and etcd endpoints. `logged` also gets the path for the backup.
+    """
     if archive.exists():
         sys.exit(f"{archive} exists, and a fixture is never made again")
     with socket.create_server(("127.0.0.1", 0)) as free:
@@ -81,11 +87,11 @@ def main(version: str) -> None:
         flags = ["--replicas=1", "--shards=4", f"--etcd-listen={etcd}"]
         # The first run's writes are in table files. The second is killed, so its writes are only in the log.
         with running_node(work / "n1", signal.SIGTERM, *flags) as endpoint:
-            first_run(endpoint, etcd)
+            flushed(endpoint, etcd)
         with running_node(work / "n1", signal.SIGKILL, *flags) as endpoint:
-            second_run(endpoint, etcd, work / "backup")
+            logged(endpoint, etcd, work / "backup")
         pack(work, archive)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    record(HERE / f"clients-{sys.argv[1]}.tgz", first_run, second_run)

@@ -11,17 +11,15 @@ import datetime
 import http.client
 import json
 import pathlib
-import signal
-import socket
 import sys
-import tempfile
 import time
 from collections.abc import Callable
 from typing import Any
 
 import troupe
+from make_clients import record
 from make_keyspaces import encoded
-from make_messaging import HERE, cli, pack, running_node
+from make_messaging import HERE, cli
 
 # Timers must not fire when the fixture is opened, years from now.
 CENTURY = datetime.timedelta(days=36_500)
@@ -110,22 +108,5 @@ def second_run(endpoint: str, etcd: str, backup: pathlib.Path) -> None:
     cli(endpoint, "backup", str(backup))
 
 
-def main(version: str) -> None:
-    archive = HERE / f"workflows-{version}.tgz"
-    if archive.exists():
-        sys.exit(f"{archive} exists, and a fixture is never made again")
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        etcd = f"127.0.0.1:{free.getsockname()[1]}"
-    with tempfile.TemporaryDirectory() as name:
-        work = pathlib.Path(name)
-        flags = ["--replicas=1", "--shards=3", f"--etcd-listen={etcd}"]
-        # The first run's writes are in table files. The second is killed, so its writes are only in the log.
-        with running_node(work / "n1", signal.SIGTERM, *flags) as endpoint:
-            first_run(endpoint, etcd)
-        with running_node(work / "n1", signal.SIGKILL, *flags) as endpoint:
-            second_run(endpoint, etcd, work / "backup")
-        pack(work, archive)
-
-
 if __name__ == "__main__":
-    main(sys.argv[1])
+    record(HERE / f"workflows-{sys.argv[1]}.tgz", first_run, second_run)

@@ -19,6 +19,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/mutex.h"
 #include "server/config/config_warnings.h"
+#include "server/runtime/allocator.h"
 #include "server/runtime/app_flags.h"
 #include "server/runtime/banner.h"
 #include "server/runtime/node_log.h"
@@ -29,11 +30,7 @@
 #include "support/text.h"
 #include "support/version.h"
 
-// jemalloc reads this, if the program links it. Without its background thread, memory freed in a burst returns to the
-// system only when the threads that freed it run again. By default that takes 10 s, in which a small node can free more
-// than its whole budget. It is weak, so that a program can define its own.
 extern "C" {
-[[gnu::weak]] const char* malloc_conf = "background_thread:true,dirty_decay_ms:1000";
 // Writes the profile of a build with -fprofile-generate, which _exit would lose. It is null in other builds.
 [[gnu::weak]] void __gcov_dump();  // NOLINT(bugprone-reserved-identifier)
 }
@@ -133,6 +130,7 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   options.join_timeout = absl::InfiniteDuration();
   options.on_fatal = ExitOnFatal;
   NodeRuntime runtime(std::move(options), app, [&stop] { return stop.Progress(); });
+  FitAllocatorToMemory(runtime.resources().memory_bytes);
   if (const absl::Status opened = runtime.Open(parsed, app); !opened.ok()) return Fail(opened, kExitFailed);
   PrintStartupNotes(config, runtime);
   Log().NameActors([&system = runtime.node().system()](uint64_t id) {

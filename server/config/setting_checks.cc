@@ -134,22 +134,11 @@ absl::Status CheckClusterCombination(const NodeConfig& config) {
   if (config.storage == "off" && config.join.empty()) {
     return absl::InvalidArgumentError("--storage=off needs --join: a node without replicas cannot bootstrap a cluster");
   }
-  const std::optional<uint32_t> expected = ParseCount(config.bootstrap_expect);
-  if (!expected.has_value()) return absl::OkStatus();
-  if (config.storage == "off") {
+  if (config.storage == "off" && !config.bootstrap_expect.empty()) {
     return absl::InvalidArgumentError(
         "--storage=off cannot bootstrap a cluster: start this node without --bootstrap-expect");
   }
-  std::set<std::string> addresses;
-  for (const std::string& address : config.join) {
-    if (addresses.insert(address).second) continue;
-    return absl::InvalidArgumentError(
-        absl::StrCat("--join lists ", QuotedValue(address), " twice; --bootstrap-expect needs each node once"));
-  }
-  if (addresses.size() == *expected) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat("--bootstrap-expect=", *expected,
-                                                 " needs as many addresses in --join, which has ", addresses.size(),
-                                                 "; list all of the cluster's first nodes, including this one"));
+  return absl::OkStatus();
 }
 
 // A suspect needs one period to hear of the suspicion, and another for its answer to spread.
@@ -314,6 +303,21 @@ absl::Status CheckSetting(const std::string& name, const GivenSetting& setting) 
                               nearest.empty() ? "" : absl::StrCat("; nearest: ", nearest)));
   }
   return absl::OkStatus();
+}
+
+absl::Status CheckBootstrapList(const NodeConfig& config) {
+  const std::optional<uint32_t> expected = ParseCount(config.bootstrap_expect);
+  if (!expected.has_value()) return absl::OkStatus();
+  std::set<std::string> addresses;
+  for (const std::string& address : config.join) {
+    if (addresses.insert(address).second) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("--join lists ", QuotedValue(address), " twice; --bootstrap-expect needs each node once"));
+  }
+  if (addresses.size() == *expected) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("--bootstrap-expect=", *expected,
+                                                 " needs as many addresses in --join, which has ", addresses.size(),
+                                                 "; list all of the cluster's first nodes, including this one"));
 }
 
 absl::Status CheckCombination(const NodeConfig& config, const GivenSettings& settings) {

@@ -23,6 +23,9 @@ absl::Status CheckSetting(const std::string& name, const GivenSetting& setting);
 // `settings` has every setting of `config`, and each has passed CheckSetting.
 absl::Status CheckCombination(const NodeConfig& config, const GivenSettings& settings);
 
+// Fails unless --join lists exactly the nodes that --bootstrap-expect counts. Only a new node needs that.
+absl::Status CheckBootstrapList(const NodeConfig& config);
+
 // Fails if `value` contains PEM text, plain or in base64. It may be a private key, so the error does not quote it.
 absl::Status RejectPem(const std::string& place, const std::string& value);
 

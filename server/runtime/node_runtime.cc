@@ -21,6 +21,7 @@
 #include "kvstore/placement/placement.h"
 #include "kvstore/service/kv_session.h"
 #include "kvstore/watch/watch_service.h"
+#include "server/config/setting_checks.h"
 #include "server/node/await_join.h"
 #include "server/peer/grpc_links.h"
 #include "server/runtime/derived_settings.h"
@@ -200,6 +201,7 @@ absl::Status NodeRuntime::OpenFiles() {
 
 absl::StatusOr<bool> NodeRuntime::Elect(DataDir& directory) {
   const NodeConfig& config = options_.config;
+  if (absl::Status listed = CheckBootstrapList(config); !listed.ok()) return listed;
   const std::string advertised = AdvertisedAddress(config, address(), MachineName());
   waiting_since_ = executor_.Now();
   const auto report = [&](const std::string& cause, const std::string& remedy) {

@@ -76,6 +76,22 @@ class BootstrapTest(node.NodeTest):
         self.assertEqual(self.troupe(n2, "get", "a").stdout.strip(), "1")
         self.assertEqual(sum(member.log().count("was elected") for member in members), 1)
 
+    def test_only_a_new_node_needs_as_many_addresses_as_it_expects_nodes(self):
+        address, absent = node.lasting_address(), node.lasting_address()
+        longer_list = ("--bootstrap-expect=1", f"--join={address},{absent}")
+        n1 = self.launch(self.node(), address, [address, absent])
+        self.await_cause(n1, f"no answer from {absent} (")
+        n1.stop()
+        n1.start(*longer_list, listen=address, await_ready=False)
+        self.assertNotEqual(n1.wait(), 0, "it has a data directory, but is no member yet")
+        self.assertIn("needs as many addresses in --join, which has 2", n1.log())
+
+        self.launch(n1, address, [address], "--shards=4")
+        cluster_id = self.one_cluster([n1])
+        n1.stop()
+        n1.start(*longer_list, listen=address)
+        self.assertEqual(self.one_cluster([n1]), cluster_id)
+
     def test_one_node_under_two_spellings_is_not_two_nodes(self):
         address = node.lasting_address()
         n1 = self.launch(self.node(), address, [address, address.replace("127.0.0.1", "localhost")])

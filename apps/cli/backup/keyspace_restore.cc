@@ -70,11 +70,12 @@ absl::Status KeyspaceRestore::VerifyFiles() {
 
 absl::Status KeyspaceRestore::CheckCluster(uint32_t cluster_version, bool again) {
   if (heads_.empty()) return absl::OkStatus();
-  const char* const or_skip = call_.invocation.Has("--keyspace") ? "" : ", or use --skip-keyspaces";
+  const bool may_skip = !call_.invocation.Has("--keyspace");
   if (cluster_version < kKeyspacesVersion) {
     return absl::AlreadyExistsError(
         absl::StrCat("the backup has etcd keyspaces, which need cluster version ", kKeyspacesVersion,
-                     "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`", or_skip));
+                     "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`",
+                     may_skip ? ", or use --skip-keyspaces" : ""));
   }
   if (call_.invocation.NumberOf("--above-revision", 0) > uint64_t{etcd::kMaxLoadedRevision})
     return absl::AlreadyExistsError("--above-revision is at most 2^62 for keyspaces; nothing was restored");
@@ -89,9 +90,9 @@ absl::Status KeyspaceRestore::CheckCluster(uint32_t cluster_version, bool again)
     if (info.creation_id() != CreationIdOf(head->second) || info.state() == keyspace::v1::Keyspace::DELETING) {
       return absl::AlreadyExistsError(absl::StrCat(
           "the cluster has its own keyspace ", info.name(), "; nothing was restored; restore into a new cluster, ",
-          "or discard its keys with ",
-          cluster_version < kKeyspaceReplacementVersion ? "`troupe keyspace delete " + info.name() + "`" : "--replace",
-          or_skip));
+          may_skip ? "keep the keyspace with --skip-keyspaces, " : "", "or discard its keys with ",
+          cluster_version < kKeyspaceReplacementVersion ? "`troupe keyspace delete " + info.name() + "`"
+                                                        : "--replace"));
     }
     if (!again) {
       return absl::AlreadyExistsError(absl::StrCat(

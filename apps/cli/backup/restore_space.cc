@@ -34,8 +34,8 @@ uint64_t EstimateDiskBytes(const BackupManifest& manifest, uint64_t file_bytes) 
 std::string RestoreShortageText(const cluster::v1::ReserveSpaceResponse& response) {
   std::vector<std::string> nodes;
   for (const cluster::v1::SpaceWait& wait : response.space_waits()) {
-    nodes.push_back(absl::StrCat(Harmless(wait.node()), " lacks ", SizeText(wait.missing_bytes()), " of the ",
-                                 SizeText(wait.needed_bytes()), " that it needs above its reserve"));
+    nodes.push_back(absl::StrCat(Harmless(wait.node()), " lacks ", SizeText(wait.missing_bytes()), " to hold ",
+                                 SizeText(wait.needed_bytes()), " above its reserve"));
   }
   return absl::StrJoin(nodes, ", and ");
 }

@@ -589,7 +589,9 @@ TEST_F(PacedQueueTest, FloodsOfSmallWritesNeitherStarveALargeOneNorOutrunTheFoll
     Add(SetOf("small", 7 << 10));
     Add(SetOf("medium", 9 << 10));
     written += last = Propose();
-    if (last < static_cast<int64_t>(kLarge)) ASSERT_LT(written, earned / 2 + (20 << 10));
+    if (last < static_cast<int64_t>(kLarge)) {
+      ASSERT_LT(written, earned / 2 + (20 << 10));
+    }
   }
   EXPECT_GE(earned, debt + written - last);
 }

@@ -184,7 +184,9 @@ TEST_F(FeedTest, EachMessageTakesEffectOnceThroughRestartsAndASplit) {
     Records records;
     for (int i = 0; i < 100; ++i) records.emplace_back(absl::StrCat("s", i % kSubjects), "1");
     Append(records);
-    if (round == kRounds / 2) ASSERT_TRUE(cluster_.SplitTo(cluster_.AnyNode().kv().router().map().size() + 2));
+    if (round == kRounds / 2) {
+      ASSERT_TRUE(cluster_.SplitTo(cluster_.AnyNode().kv().router().map().size() + 2));
+    }
     // Each round stops the nodes at another step of the delivery.
     cluster_.RunFor(absl::Milliseconds(3 * round));
     for (const auto& worker : workers_) worker->Kill();

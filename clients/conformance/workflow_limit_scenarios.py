@@ -170,4 +170,6 @@ class WorkflowLimitTest(WorkflowScenario):
     def test_requests_beyond_the_messages_of_one_turn_follow_in_further_turns(self) -> None:
         worker = self.host_flow(self.peer)
         self.start(fan(700, "each"))
+        # Each of the 700 results takes a turn, which replays the whole log. That can outlast a command's deadline.
+        node.wait_until("the run has ended", lambda: self.status()["status"] != "running", 4 * node.DEADLINE)
         self.assertEqual((self.result(), len(tags(worker))), ([["each"] * 700], 700))

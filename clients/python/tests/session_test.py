@@ -114,6 +114,17 @@ class UnaryTest(SessionNode):
         self.enterContext(mock.patch("troupe._session_keeper._OPENING_TIME", 0.05))
         self.assertEqual(await self.client.set("k", "v"), UNARY)
 
+    async def test_an_event_loop_that_is_blocked_during_the_handshake_does_not_make_calls_unary(self) -> None:
+        async def block(requests, context) -> None:
+            if not self.streams:
+                time.sleep(_session_keeper._OPENING_TIME + 0.1)
+            await self._serve_session(requests, context)
+
+        self.methods["Session"] = grpc.stream_stream_rpc_method_handler(
+            block, kv_pb2.SessionRequest.FromString, kv_pb2.SessionResponse.SerializeToString
+        )
+        self.assertEqual((await self.client.set("k", "v"), len(self.streams)), (STREAMED, 1))
+
     async def test_a_write_is_not_retried_after_a_suspend_while_it_waits_for_a_stream(self) -> None:
         async def answer(requests, context) -> kv_pb2.SetResponse:
             if len(requests) == 1:

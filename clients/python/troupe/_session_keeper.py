@@ -18,6 +18,8 @@ from .errors import Code, TroupeError
 log = logging.getLogger("troupe")
 
 _OPENING_TIME = 2.0
+# That time is counted in ticks, so that a blocked event loop or a paused process does not blame the node.
+_OPENING_TICKS = 8
 _FIRST_PAUSE = 1.0
 _MAX_PAUSE = 10.0
 # With so many sessions at one node, the newest keeps taking calls even if it is slow.
@@ -140,11 +142,17 @@ class SessionKeeper:
 
     async def _handshake(self, session: Session) -> kv_pb2.Routes:
         """A stream stays on its connection, so the identity that is checked here holds for all its calls."""
+        handshake = asyncio.create_task(session.handshake())
         try:
-            async with asyncio.timeout(_OPENING_TIME):
-                routes = await session.handshake()
-        except TimeoutError:
-            raise StatusError(Code.DEADLINE_EXCEEDED, _NO_ANSWER) from None
+            for _ in range(_OPENING_TICKS):
+                await asyncio.wait([handshake], timeout=_OPENING_TIME / _OPENING_TICKS)
+                if handshake.done():
+                    break
+            else:
+                raise StatusError(Code.DEADLINE_EXCEEDED, _NO_ANSWER)
+        finally:
+            handshake.cancel()
+        routes = handshake.result()
         if self.expected is not None and not _is_expected(self.expected, routes.sender):
             raise StatusError(Code.UNAVAILABLE, "not confirmed as a node of this cluster")
         return routes

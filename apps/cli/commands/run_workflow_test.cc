@@ -252,10 +252,10 @@ TEST_F(WorkflowCommandsTest, EscapesControlCharactersInEveryFormat) {
   for (const std::string format : {"table", "plain", "json"}) {
     virtual_.answers = {run, std::string(R"(actors: "order:a\033\n")"), run};
     // The fake answers in order, and compilers differ in which operand of + they evaluate first.
-    const std::string described = Do("workflow describe order 17 --wait -o " + format);
-    EXPECT_THAT(described + Do("workflow list order -o " + format),
-                AllOf(ContainsRegex(R"(a\\(x|u00)1b\\n)"), Not(HasSubstr("\x1b")), Not(HasSubstr("\xc2\x9b")),
-                      Not(HasSubstr("\xe2\x81\xa6")), Not(HasSubstr("1b\n")), EndsWith("||0")));
+    std::string output = Do("workflow describe order 17 --wait -o " + format);
+    output += Do("workflow list order -o " + format);
+    EXPECT_THAT(output, AllOf(ContainsRegex(R"(a\\(x|u00)1b\\n)"), Not(HasSubstr("\x1b")), Not(HasSubstr("\xc2\x9b")),
+                              Not(HasSubstr("\xe2\x81\xa6")), Not(HasSubstr("1b\n")), EndsWith("||0")));
   }
 }
 

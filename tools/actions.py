@@ -180,8 +180,11 @@ def benchmarks(job: Job) -> None:
 
 def commands(job: Job) -> None:
     Tests("opt", tags=f"external,{ORDINARY}")(job, "manual")
-    checks("./run demo, and ./run long with few seeds",
-           {"demo": "tests/readme_test.py README.md", "long": "tools/long_test.sh"})(job)
+    checks("./run demo, the README's commands with its programs, and ./run long with few seeds", {
+        "demo": "./run demo --yes",
+        "readme": "tests/readme_test.py README.md",
+        "long": "tools/long_test.sh",
+    })(job)
 
 
 def coverage(job: Job) -> None:

@@ -270,9 +270,9 @@ absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& arg
   }
   if (absl::Status status = CheckCombination(parsed.config, in_force); !status.ok()) return status;
   // A node that has run before may be a member already, and the --join of a member changes with its cluster. If that
-  // node turns out to be new, NodeRuntime::Elect repeats the check.
+  // node turns out to be new, NodeRuntime::Elect repeats the check. Without --join, it would bootstrap unelected.
   const absl::Status listed = CheckBootstrapList(parsed.config);
-  if (!listed.ok() && !read_file(parsed.config.data_dir + "/NODE").ok()) return listed;
+  if (!listed.ok() && (parsed.config.join.empty() || !read_file(parsed.config.data_dir + "/NODE").ok())) return listed;
   return parsed;
 }
 

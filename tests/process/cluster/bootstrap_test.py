@@ -85,6 +85,8 @@ class BootstrapTest(node.NodeTest):
         n1.start(*longer_list, listen=address, await_ready=False)
         self.assertNotEqual(n1.wait(), 0, "it has a data directory, but is no member yet")
         self.assertIn("needs as many addresses in --join, which has 2", n1.log())
+        n1.start("--bootstrap-expect=2", listen=address, await_ready=False)
+        self.assertEqual(n1.wait(), 2, "it must not bootstrap a cluster alone")
 
         self.launch(n1, address, [address], "--shards=4")
         cluster_id = self.one_cluster([n1])

@@ -12,7 +12,6 @@
 #include "absl/time/clock.h"
 #include "bench/harness/call_loop.h"
 #include "bench/kv/store.h"
-#include "clients/cpp/internal/connections/channel_factory.h"
 #include "troupe/etcd/v3/etcd.grpc.pb.h"
 
 namespace troupe {
@@ -60,14 +59,14 @@ class EtcdApiStore : public ComparedStore {
     absl::Status status =
         nodes().Await("it serves", absl::Minutes(1), absl::Milliseconds(50), [this] { return FindLeader(); });
     while (status.ok() && stubs_.size() < kNodes) {
-      stubs_.push_back(etcdserverpb::KV::NewStub(ChannelFactory({}).Connect(endpoint(stubs_.size()))));
+      stubs_.push_back(etcdserverpb::KV::NewStub(NewEtcdChannel(endpoint(stubs_.size()))));
     }
     return status;
   }
 
   // Enables authentication. All later calls are those of a user whose role has one range, which covers their keys.
   absl::Status RequireLogin() {
-    etcdserverpb::Auth::Stub auth(ChannelFactory({}).Connect(endpoint(leader_)));
+    etcdserverpb::Auth::Stub auth(NewEtcdChannel(endpoint(leader_)));
     absl::Status status;
     const auto call = [&]<typename Request, typename Response>(grpc::Status (etcdserverpb::Auth::Stub::*method)(
                                                                    grpc::ClientContext*, const Request&, Response*),
@@ -242,7 +241,7 @@ class EtcdApiStore : public ComparedStore {
   absl::Status FindLeader() {
     size_t leaders = 0;
     for (size_t member = 0; member < kNodes; ++member) {
-      const std::shared_ptr<grpc::Channel> channel = ChannelFactory({}).Connect(endpoint(member));
+      const std::shared_ptr<grpc::Channel> channel = NewEtcdChannel(endpoint(member));
       grpc::ClientContext read_context, status_context;
       read_context.set_deadline(absl::ToChronoTime(absl::Now() + absl::Seconds(1)));
       status_context.set_deadline(read_context.deadline());

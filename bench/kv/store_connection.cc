@@ -221,7 +221,15 @@ std::unique_ptr<StoreConnection> ConnectToTroupe(const std::string& endpoint) {
 }
 
 std::unique_ptr<StoreConnection> ConnectToEtcd(const std::string& endpoint) {
-  return std::make_unique<EtcdConnection>(ChannelFactory({}).Connect(endpoint));
+  return std::make_unique<EtcdConnection>(NewEtcdChannel(endpoint));
+}
+
+std::shared_ptr<grpc::Channel> NewEtcdChannel(const std::string& endpoint) {
+  grpc::ChannelArguments arguments;
+  arguments.SetMaxReceiveMessageSize(-1);
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  return grpc::CreateCustomChannel(endpoint, grpc::InsecureChannelCredentials(), arguments);
 }
 
 }  // namespace troupe

@@ -46,6 +46,10 @@ class StoreConnection {
 std::unique_ptr<StoreConnection> ConnectToTroupe(const std::string& endpoint);
 std::unique_ptr<StoreConnection> ConnectToEtcd(const std::string& endpoint);
 
+// A connection of its own to a server of etcd's API. The channels of Troupe's client will not do: they ping every
+// second while idle, and etcd closes a connection that pings more often than every 5 s.
+std::shared_ptr<grpc::Channel> NewEtcdChannel(const std::string& endpoint);
+
 }  // namespace troupe
 
 #endif  // TROUPE_BENCH_KV_STORE_CONNECTION_H_

@@ -49,7 +49,7 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
                     kv3.get_512, kv3.contention, kv3.values_10kb or kv3.beyond_memory;
                     remote: any of tell,ask_64,ask_1,stall;
                     scale: any of resize,data,split,doubling,sets,planner,swim;
-                    production: any of tls,memory; etcd: any of put,update,get,range,watch,list,memory,auth;
+                    production: any of tls,memory; etcd: any of put,update,get,range,watch,list,resume,memory,auth;
                     virtual: any of ask,durable,hot,memory,failover,backlog,drain,status
 --peers=DIR         actors, remote, virtual: compare with the programs for other runtimes in DIR (./run bench compiles
                     them), which takes at least twice as long

@@ -37,7 +37,7 @@ void QuorumTracker::LookAtShard(ShardId shard, const LogsByNode& logs, const std
     const raft::LogIndex last_index = LastEntryOf(*log).second;
     const bool has_grown = std::exchange(replica.last_index, last_index) != last_index;
     if (has_grown || LastEntryOf(*log) == LastEntryOf(newest)) replica.progressed = now;
-    const bool works = !unavailable.contains(node) && now - replica.progressed < kTimeUntilStuck;
+    const bool works = !unavailable.contains(node) && !IsStuck(node, shard, now);
     if (works && members.IsVoter(log->copy.replica)) working_voters.insert(node);
   }
   for (const auto& [node, log] : logs) {
@@ -50,6 +50,11 @@ void QuorumTracker::LookAtShard(ShardId shard, const LogsByNode& logs, const std
 bool QuorumTracker::WasNeeded(const std::string& node, ShardId shard, Instant since) const {
   const auto replica = replicas_.find({node, shard});
   return replica != replicas_.end() && replica->second.needed > since;
+}
+
+bool QuorumTracker::IsStuck(const std::string& node, ShardId shard, Instant now) const {
+  const auto replica = replicas_.find({node, shard});
+  return replica != replicas_.end() && now - replica->second.progressed >= kTimeUntilStuck;
 }
 
 }  // namespace troupe::sim

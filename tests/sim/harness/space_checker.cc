@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/storage/disk_space.h"
 
 namespace troupe::sim {
 namespace {
@@ -52,12 +53,21 @@ void SpaceChecker::LookAtQuorums() {
   if (std::exchange(unavailable_, unavailable) == unavailable && now < next_look_at_quorums_) return;
   next_look_at_quorums_ = now + absl::Milliseconds(100);
   quorums_.Look(machines_.disks_by_node(), unavailable, now);
+  for (const auto& [name, node] : nodes_) {
+    if (node.is_full) unavailable.insert(name);
+  }
+  write_quorums_.Look(machines_.disks_by_node(), unavailable, now);
 }
 
 void SpaceChecker::LookAt(const std::string& name, Node& node) {
   const MemoryLogs& logs = node.disk->logs->now();
-  std::set<StateId> of_replicas;
-  for (const auto& [shard, log] : logs.logs) of_replicas.insert(log.copy.state);
+  const std::set<StateId> of_replicas_before = std::exchange(node.of_replicas, {});
+  std::set<StateId>& of_replicas = node.of_replicas;
+  std::set<StateId> keep_history;
+  for (const auto& [shard, log] : logs.logs) {
+    of_replicas.insert(log.copy.state);
+    if (MustKeepHistory(name, shard)) keep_history.insert(log.copy.state);
+  }
   if (logs.unfinished.contains(kMapShard)) of_replicas.insert(logs.unfinished.at(kMapShard));  // it always fits
 
   const Instant now = machines_.simulator().Now();
@@ -73,22 +83,25 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
       continue;
     }
     if (size.bytes > was.bytes) node.recent.push_back({now, size.bytes - was.bytes});
+    if (!of_replicas_before.contains(state)) node.recent.push_back({now, was.history_bytes, /*is_snapshot=*/true});
     history_grew |= size.history_bytes > was.history_bytes;
-    history += static_cast<int64_t>(size.history_bytes);
+    if (!keep_history.contains(state)) history += static_cast<int64_t>(size.history_bytes);
   }
   while (!node.recent.empty() && now - node.recent.front().time > kTimeToTrim) node.recent.pop_front();
-  const auto written_within = [&](Duration span) {
-    int64_t bytes = 0;
-    for (const Growth& growth : node.recent)
-      bytes += now - growth.time <= span ? static_cast<int64_t>(growth.bytes) : 0;
-    return bytes;
-  };
+  int64_t unmeasured = 0;
+  int64_t untrimmed = 0;
+  for (const Growth& growth : node.recent) {
+    untrimmed += static_cast<int64_t>(growth.bytes);
+    if (!growth.is_snapshot && now - growth.time <= kTimeToMeasure) unmeasured += static_cast<int64_t>(growth.bytes);
+  }
 
+  node.is_full =
+      SpareBytes(name) < (node.is_full ? static_cast<int64_t>(MarginToResume(machines_.disk_reserve.bytes)) : 0);
   node.is_exhausted = SpareBytes(name) < -static_cast<int64_t>(machines_.disk_reserve.bytes / 4 * 3);
   // A crash changes the disk without anybody writing.
   if (!finding_.empty() || !machines_.up(name)) return;
   const int64_t spare = SpareBytes(name);
-  const int64_t measured_spare = spare + written_within(kTimeToMeasure);
+  const int64_t measured_spare = spare + unmeasured;
   const auto may_use_reserve = [&](StateId state) { return MayUseReserve(name, state, measured_spare); };
   if (measured_spare < 0 && !std::ranges::all_of(grown_in_background, may_use_reserve)) {
     finding_ = absl::StrCat("background: ", name, " is ", -spare, " bytes into its reserve");
@@ -98,9 +111,16 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
   // A trim is a log entry, which a shard may be unable to commit while one of its nodes writes nothing at all.
   if (now - exhaustion_ < kTimeToTrim) return;
   const auto always_allowed = static_cast<int64_t>(machines_.disk_reserve.bytes / 16);
-  if (history_grew && spare < 0 && history - always_allowed - written_within(kTimeToTrim) >= -spare) {
+  if (history_grew && spare < 0 && history - always_allowed - untrimmed >= -spare) {
     finding_ = absl::StrCat("history: ", name, " is ", -spare, " bytes into its reserve, with a history of ", history);
   }
+}
+
+// An outdated replica cannot apply a trim. Its node may drop the whole state instead, but only while a quorum of other
+// replicas accepts writes.
+bool SpaceChecker::MustKeepHistory(const std::string& name, ShardId shard) const {
+  const Instant now = machines_.simulator().Now();
+  return quorums_.IsStuck(name, shard, now) && write_quorums_.WasNeeded(name, shard, now + -kTimeToTrim);
 }
 
 // A transfer may use three quarters of the reserve if its shard cannot commit without this node.

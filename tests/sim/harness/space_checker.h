@@ -39,18 +39,22 @@ class SpaceChecker {
   struct Growth {
     Instant time;
     uint64_t bytes = 0;
+    bool is_snapshot = false;  // the history that came with a snapshot, which has had no time to be trimmed either
   };
   struct Node {
     const MemoryDisk* disk = nullptr;
     size_t changes = 0;
+    bool is_full = false;       // it rejects writes
     bool is_exhausted = false;  // it has less than a quarter of its reserve, and so writes nothing
     uint64_t run = 0;
     Instant run_began;
     std::map<StateId, StateSize> sizes;
+    std::set<StateId> of_replicas;
     std::deque<Growth> recent;
   };
 
   bool MayUseReserve(const std::string& name, StateId state, int64_t spare) const;
+  bool MustKeepHistory(const std::string& name, ShardId shard) const;
   void LookAt(const std::string& name, Node& node);
   void LookAtQuorums();
 
@@ -58,6 +62,7 @@ class SpaceChecker {
   std::map<std::string, Node> nodes_;
   Instant exhaustion_ = Instant() + -absl::Hours(1);  // when a node was last exhausted
   QuorumTracker quorums_;
+  QuorumTracker write_quorums_;        // the same, but full nodes count as unavailable too
   std::set<std::string> unavailable_;  // as last passed to `quorums_`
   Instant next_look_at_quorums_;
   std::string finding_;

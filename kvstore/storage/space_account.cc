@@ -36,7 +36,12 @@ void SpaceAccount::SetStates(std::map<ShardId, StateId> replicas, std::map<State
   sizes_ = std::move(sizes);
   ++now_;
   recent_.OnMeasurement();
-  for (Running& work : running_) work.recent.OnMeasurement();
+  for (Running& work : running_) {
+    work.recent.OnMeasurement();
+    if (work.admitted_bytes == 0) continue;
+    const uint64_t stored = std::min(StoredBytes(work), work.admitted_bytes);
+    work.stored_share = static_cast<double>(stored) / static_cast<double>(work.admitted_bytes);
+  }
   const int64_t forgotten = now_ - kMeasurementsUntilForgotten;
   std::erase_if(waiting_, [forgotten](const auto& work) { return work.second.last_asked < forgotten; });
   std::erase_if(outdated_, [forgotten](const auto& state) { return state.second < forgotten; });
@@ -55,10 +60,14 @@ uint64_t SpaceAccount::BytesOf(StateId state) const {
   return found == sizes_.end() ? 0 : found->second.bytes;
 }
 
-uint64_t SpaceAccount::UnwrittenBytes(const Running& work) const {
-  uint64_t bytes = work.claim.bytes;
-  for (const StateId state : work.states) bytes = MinusOrZero(bytes, BytesOf(state));
+uint64_t SpaceAccount::StoredBytes(const Running& work) const {
+  uint64_t bytes = 0;
+  for (const StateId state : work.states) bytes += BytesOf(state);
   return bytes;
+}
+
+uint64_t SpaceAccount::UnwrittenBytes(const Running& work) const {
+  return MinusOrZero(work.claim.bytes, StoredBytes(work));
 }
 
 uint64_t SpaceAccount::ReservedBytes() const {
@@ -134,17 +143,20 @@ uint64_t SpaceAccount::ReserveForRestore(uint64_t bytes) {
 
 Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
   MutexLock lock(mutex_);
-  // The reservation counts bytes after compression, so it may cover a write that looks larger. Once it is used up, the
-  // work may go on with space that no other work has reserved.
+  // The reservation counts bytes after compression, so it may cover a write that looks larger. But the shard may also
+  // have outgrown the reservation, so a write is expected to compress no better than the earlier ones have. Once the
+  // reservation is used up, the work may go on with space that no other work has reserved.
   const uint64_t unwritten = UnwrittenBytes(work);
   const uint64_t covered = MinusOrZero(unwritten, work.recent.bytes());
-  const uint64_t cost = covered > 0 ? std::min(bytes, covered) : bytes;
+  const auto expected = static_cast<uint64_t>(static_cast<double>(bytes) * work.stored_share);
+  const uint64_t cost = covered > 0 ? std::max(std::min(bytes, covered), expected) : bytes;
   const uint64_t of_others = covered > 0 ? 0 : ReservedBytes() - unwritten;
   const int64_t left = BytesUntil(work.limit);
   if (std::cmp_less(left, cost + of_others + recent_.bytes())) {
     return recent_.bytes() > 0 && left > 0 ? Admission::kRetry : Admission::kNoSpace;
   }
   work.has_written = true;
+  work.admitted_bytes += bytes;
   work.recent.since_measurement += cost;
   recent_.since_measurement += cost;
   return Admission::kGranted;
@@ -180,8 +192,7 @@ bool SpaceAccount::MayFreeSpaceFor(const Running& running, const Waiting& waitin
   // The snapshot will replace the state that is being copied, and that state cannot be dropped during the copy.
   if (waiting.claim.use == SpaceUse::kTransfer && waiting.claim.shard == running.claim.shard) return true;
   // A split can last for any time, as during a pause, so it must not hide a shortage that it does not cause.
-  uint64_t held = UnwrittenBytes(running);
-  for (const StateId state : running.states) held += BytesOf(state);
+  const uint64_t held = UnwrittenBytes(running) + StoredBytes(running);
   return MissingFor(waiting.claim.bytes) <= held + OutdatedBytes();
 }
 

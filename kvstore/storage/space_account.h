@@ -110,6 +110,8 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
     Limit limit = Limit::kSpareSpace;
     RecentWrites recent = {};
     bool has_written = false;
+    uint64_t admitted_bytes = 0;  // before compression
+    double stored_share = 0;      // how much of the admitted bytes its states took at the last measurement, at most 1
   };
   struct Waiting {
     SpaceClaim claim;
@@ -123,6 +125,7 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   int64_t BytesUntil(Limit limit) const TROUPE_REQUIRES(mutex_);
   bool FitsOrWait(const SpaceClaim& claim, uint64_t written) TROUPE_REQUIRES(mutex_);
   uint64_t BytesOf(StateId state) const TROUPE_REQUIRES(mutex_);
+  uint64_t StoredBytes(const Running& work) const TROUPE_REQUIRES(mutex_);
   uint64_t UnwrittenBytes(const Running& work) const TROUPE_REQUIRES(mutex_);
   uint64_t ReservedBytes() const TROUPE_REQUIRES(mutex_);
   uint64_t MissingFor(uint64_t bytes) const TROUPE_REQUIRES(mutex_);

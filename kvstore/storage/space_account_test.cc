@@ -73,6 +73,23 @@ TEST_F(SpaceAccountTest, WorkThatOutgrowsItsReservationTakesOnlyUnreservedSpace)
   EXPECT_EQ(other->Admit(5000), Admission::kGranted) << "these bytes may compress to what it has reserved";
 }
 
+TEST_F(SpaceAccountTest, AWriteIsExpectedToCompressNoBetterThanTheEarlierOnes) {
+  const auto last_write_with = [&](uint64_t stored) {
+    spare_ = 1000;
+    Measure(2);
+    const auto work = Transfer(1, stored + 100);
+    work->Track(StateId(9));
+    EXPECT_EQ(work->Admit(800), Admission::kGranted);
+    sizes_[StateId(9)] = {.bytes = stored};
+    spare_ = 150;
+    Measure(2);
+    sizes_.clear();
+    return work->Admit(200);
+  };
+  EXPECT_EQ(last_write_with(/*stored=*/800), Admission::kNoSpace);
+  EXPECT_EQ(last_write_with(/*stored=*/400), Admission::kGranted);
+}
+
 TEST_F(SpaceAccountTest, WorkIsReportedWhileItKeepsAskingInVain) {
   for (int i = 0; i < SpaceAccount::kMeasurementsUntilReported; ++i) {
     EXPECT_EQ(Transfer(1, 1200), nullptr);

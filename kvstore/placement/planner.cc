@@ -146,7 +146,8 @@ MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions
       if (shard.id != kMapShard) host.shards.push_back(&shard);
       const bool has_space = host.report == nullptr || host.report->replicas.contains(shard.id) ||
                              HasTransfer(host.report->running, shard.id);
-      has_space ? host.disk.Keep(shard.bytes) : host.disk.Receive(shard.bytes);
+      // A replica that cannot fit reserves nothing, so it must not keep a smaller one from being repaired here.
+      has_space || host.LacksSpaceFor(shard.id) ? host.disk.Keep(shard.bytes) : host.disk.Receive(shard.bytes);
     }
   }
 }

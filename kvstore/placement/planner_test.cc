@@ -188,6 +188,22 @@ TEST_F(DiskPlannerTest, ADiskThatFillsForAMomentKeepsItsReplicas) {
   EXPECT_EQ(moves_with(/*spare=*/-10, /*capacity=*/290), 1);
 }
 
+TEST_F(DiskPlannerTest, AReplicaThatCannotFitDoesNotBlockTheRepairOfASmallerOne) {
+  Create(4, /*replicas=*/3, /*zones=*/0, /*shards=*/4);
+  ShardId small = 0;
+  while (std::ranges::count(NodesOf(small), 4) > 0) ++small;
+  const ShardId large = (small + 1) % 4;
+  sizes_ = {{small, 100}, {large, 1000}};
+  capacities_ = {{1, 9000}, {2, 9000}, {3, 9000}};
+  Report();
+  observed_.space[4] = std::make_shared<const NodeSpace>(NodeSpace{
+      .spare_bytes = 1000, .capacity_bytes = 1000, .waiting = {{.shard = large, .bytes = 1250, .missing_bytes = 250}}});
+  Kill(3);
+  Wait(Minutes(60));
+  const auto repairs_small = [&](const auto& move) { return move.shard == small && move.to == 4; };
+  EXPECT_TRUE(std::ranges::any_of(PlanMoves(map_, Conditions()), repairs_small));
+}
+
 TEST_F(DiskPlannerTest, AMuchFullerDiskGivesUpItsLargestReplica) {
   Create(4, /*replicas=*/1, /*zones=*/0, /*shards=*/8);
   for (ShardId shard = 0; shard < 8; ++shard) sizes_[shard] = 100;

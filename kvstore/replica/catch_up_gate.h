@@ -7,6 +7,7 @@
 #ifndef TROUPE_KVSTORE_REPLICA_CATCH_UP_GATE_H_
 #define TROUPE_KVSTORE_REPLICA_CATCH_UP_GATE_H_
 
+#include <cstdint>
 #include <optional>
 
 #include "actor/base/time.h"
@@ -42,7 +43,7 @@ class CatchUpGate {
   void OnInstalled();
 
  private:
-  bool MayUseReserve(const raft::Raft& raft, Instant now) const;
+  bool HasSpaceFor(uint64_t entry_bytes, const raft::Raft& raft, Instant now) const;
   // Returns false, as Admits does for the message that it drops.
   bool Pause(Instant now);
   Duration MaxPause() const;

@@ -173,6 +173,16 @@ bool SpaceAccount::AdmitCatchUp(uint64_t entry_bytes) {
   return fits;
 }
 
+bool SpaceAccount::AdmitCatchUpWithinReserve(uint64_t entry_bytes) {
+  MutexLock lock(mutex_);
+  const uint64_t cost = kDiskBytesPerEntryByte * entry_bytes;
+  // The cost is an upper bound, and the shard waits. So a single append may exceed what is left, once the earlier
+  // writes have been measured. The last quarter of the reserve has room for that append.
+  if (recent_.bytes() > 0 && std::cmp_less(BytesUntil(Limit::kUsableReserve), cost + recent_.bytes())) return false;
+  recent_.since_measurement += cost;
+  return true;
+}
+
 void SpaceAccount::End(std::list<Running>::iterator work) {
   MutexLock lock(mutex_);
   // Work that has finished drops the state that it replaces, and work that has failed drops its own.

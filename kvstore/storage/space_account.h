@@ -72,6 +72,9 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   uint64_t ReserveForRestore(uint64_t bytes);
   // Whether a follower may append entries of this size that a quorum has committed without it.
   bool AdmitCatchUp(uint64_t entry_bytes);
+  // The same for a follower that its shard cannot do without. It may also use the part of the disk reserve that deletes
+  // may use.
+  bool AdmitCatchUpWithinReserve(uint64_t entry_bytes);
 
   // Call this repeatedly while a transfer of `shard` waits, and a quorum has confirmed that `outdated` is not needed.
   // Returns true if that state should be dropped now, because nothing else will make the transfer fit.

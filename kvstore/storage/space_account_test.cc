@@ -90,6 +90,22 @@ TEST_F(SpaceAccountTest, AWriteIsExpectedToCompressNoBetterThanTheEarlierOnes) {
   EXPECT_EQ(last_write_with(/*stored=*/400), Admission::kGranted);
 }
 
+TEST_F(SpaceAccountTest, ANeededFollowerCannotOverrunTheReserveBetweenTwoMeasurements) {
+  const auto measure = [&](uint64_t usable_reserve) {
+    account_->SetVolumes({.spare_bytes = -10, .reserve_bytes = 160, .usable_reserve = usable_reserve});
+    account_->SetStates({}, {});
+  };
+  measure(120);
+  EXPECT_FALSE(account_->AdmitCatchUp(10));
+  EXPECT_TRUE(account_->AdmitCatchUpWithinReserve(10));
+  EXPECT_TRUE(account_->AdmitCatchUpWithinReserve(10));
+  EXPECT_FALSE(account_->AdmitCatchUpWithinReserve(10));
+  measure(40);
+  measure(40);
+  EXPECT_TRUE(account_->AdmitCatchUpWithinReserve(10)) << "the shard goes on, one append at a time";
+  EXPECT_FALSE(account_->AdmitCatchUpWithinReserve(1));
+}
+
 TEST_F(SpaceAccountTest, WorkIsReportedWhileItKeepsAskingInVain) {
   for (int i = 0; i < SpaceAccount::kMeasurementsUntilReported; ++i) {
     EXPECT_EQ(Transfer(1, 1200), nullptr);

@@ -3,13 +3,22 @@
 namespace troupe::replica {
 namespace {
 
-// A replica that lacks no more entries than this catches up within a moment.
+// A replica that lacks no more entries and bytes than this catches up within a moment. The bytes count too, because a
+// few large entries can be more than its disk has space for.
 constexpr uint64_t kMaxEntriesBehind = 64;
+constexpr size_t kMaxBytesBehind = 2 << 20;
 // So does one that has all but the entries of these last ticks, which a long link keeps in flight.
 constexpr size_t kMaxTicksBehind = 8;
 // A node vouches this long for a silent replica, whose replies may be queued behind a lot of data. After that, another
 // leader may have a better connection.
 constexpr uint64_t kVouchedTicks = 60;
+
+bool LacksLittle(const raft::Log& log, raft::LogIndex match) {
+  if (match + kMaxEntriesBehind < log.last_index() || match < log.start().index) return false;
+  size_t bytes = 0;
+  for (raft::LogIndex index = match + 1; index <= log.last_index(); ++index) bytes += log.At(index)->bytes();
+  return bytes <= kMaxBytesBehind;
+}
 
 }  // namespace
 
@@ -45,8 +54,7 @@ bool PeerTracker::IsCaughtUp(const raft::Raft& raft, raft::ReplicaId peer, Insta
   const raft::Progress& progress = found->second;
   // In a short log, even an empty replica lacks only a few entries.
   if (progress.match == raft::LogIndex() || progress.state == raft::Progress::State::kSnapshot) return false;
-  return progress.match + kMaxEntriesBehind >= raft.log().last_index() ||
-         (!recent_ends_.empty() && progress.match >= recent_ends_.front());
+  return (!recent_ends_.empty() && progress.match >= recent_ends_.front()) || LacksLittle(raft.log(), progress.match);
 }
 
 Beats::DiskNews PeerTracker::NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const {

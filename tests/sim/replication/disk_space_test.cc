@@ -245,6 +245,23 @@ TEST_F(FiniteDisksTest, AReturningNodeDropsOutdatedDataToCatchUp) {
   ExpectBalance();
 }
 
+TEST_F(FiniteDisksTest, AReplicaThatLacksAFewLargeEntriesIsNotInSync) {
+  cluster.max_log_bytes = 64 << 20;
+  ASSERT_TRUE(Form({90'000, 90'000, 900}));
+  cluster.Kill("n3");
+  RunFor(absl::Seconds(2));
+  for (int i = 0; i < 4; ++i) {
+    std::optional<absl::Status> status;
+    const auto write = OneWrite({"large", std::string(900 * kKiB, 'v')});
+    node().kv().router().Write(write, kCallTimeout).Then([&](const auto& outcome) { status = outcome.status(); });
+    ASSERT_TRUE(RunUntil(absl::Minutes(1), [&] { return status.has_value(); }));
+    ASSERT_TRUE(status->ok()) << *status;
+  }
+  cluster.Start("n3");
+  RunFor(absl::Seconds(5));
+  EXPECT_EQ(Placed().under_replicated_shards_size(), 1);
+}
+
 TEST_F(FiniteDisksTest, AReplicaWithoutItsDataKeepsItsTermAndLogThroughACrash) {
   StopANodeThatIsTight();
   ASSERT_TRUE(Fill(0, 40));

@@ -146,8 +146,9 @@ MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions
       if (shard.id != kMapShard) host.shards.push_back(&shard);
       const bool has_space = host.report == nullptr || host.report->replicas.contains(shard.id) ||
                              HasTransfer(host.report->running, shard.id);
-      // A replica that cannot fit reserves nothing, so it must not keep a smaller one from being repaired here.
-      has_space || host.LacksSpaceFor(shard.id) ? host.disk.Keep(shard.bytes) : host.disk.Receive(shard.bytes);
+      // A replica that cannot fit reserves nothing, so it must not keep smaller ones from moving here.
+      const bool will_take_space = !has_space && !host.LacksSpaceFor(shard.id);
+      will_take_space ? host.disk.Receive(shard.bytes) : host.disk.Keep(shard.bytes);
     }
   }
 }

@@ -23,16 +23,16 @@ bool CatchUpGate::Admits(const raft::Raft& raft, const raft::Message& message, I
   if (catches_up) {
     for (const raft::EntryPtr& entry : message.entries) bytes += entry->bytes();
   }
-  if (catches_up && !HasSpaceFor(bytes, raft, now)) return Pause(now);
+  const bool fits = !catches_up || host_.disk.space->AdmitCatchUp(bytes);
+  if (!fits && !MayUseReserve(raft, now)) return Pause(now);
   paused_since_.reset();
-  return true;
+  // This refusal is no pause: it lasts only until the disk has been measured, so it must not lead to a snapshot.
+  return fits || host_.disk.space->AdmitCatchUpWithinReserve(bytes);
 }
 
-bool CatchUpGate::HasSpaceFor(uint64_t entry_bytes, const raft::Raft& raft, Instant now) const {
-  if (host_.disk.space->AdmitCatchUp(entry_bytes)) return true;
-  // If the others reject writes too, then the shard needs this replica for the deletes that free their space.
-  const bool is_needed = host_.beats != nullptr && host_.beats->KnowsLiveNodes(now) && !OthersAcceptWrites(raft, now);
-  return is_needed && host_.disk.space->AdmitCatchUpWithinReserve(entry_bytes);
+// If the others reject writes too, then the shard needs this replica for the deletes that free their space.
+bool CatchUpGate::MayUseReserve(const raft::Raft& raft, Instant now) const {
+  return host_.beats != nullptr && host_.beats->KnowsLiveNodes(now) && !OthersAcceptWrites(raft, now);
 }
 
 bool CatchUpGate::Pause(Instant now) {

@@ -7,7 +7,6 @@
 #ifndef TROUPE_KVSTORE_REPLICA_CATCH_UP_GATE_H_
 #define TROUPE_KVSTORE_REPLICA_CATCH_UP_GATE_H_
 
-#include <cstdint>
 #include <optional>
 
 #include "actor/base/time.h"
@@ -43,7 +42,7 @@ class CatchUpGate {
   void OnInstalled();
 
  private:
-  bool HasSpaceFor(uint64_t entry_bytes, const raft::Raft& raft, Instant now) const;
+  bool MayUseReserve(const raft::Raft& raft, Instant now) const;
   // Returns false, as Admits does for the message that it drops.
   bool Pause(Instant now);
   Duration MaxPause() const;

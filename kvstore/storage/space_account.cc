@@ -177,7 +177,7 @@ bool SpaceAccount::AdmitCatchUpWithinReserve(uint64_t entry_bytes) {
   MutexLock lock(mutex_);
   const uint64_t cost = kDiskBytesPerEntryByte * entry_bytes;
   // The cost is an upper bound, and the shard waits. So a single append may exceed what is left, once the earlier
-  // writes have been measured. The last quarter of the reserve has room for that append.
+  // writes have been measured. The last quarter of a reserve of the default size has space for that append.
   if (recent_.bytes() > 0 && std::cmp_less(BytesUntil(Limit::kUsableReserve), cost + recent_.bytes())) return false;
   recent_.since_measurement += cost;
   return true;

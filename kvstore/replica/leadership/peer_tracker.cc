@@ -13,10 +13,12 @@ constexpr size_t kMaxTicksBehind = 8;
 // leader may have a better connection.
 constexpr uint64_t kVouchedTicks = 60;
 
-bool LacksLittle(const raft::Log& log, raft::LogIndex match) {
+bool LacksLittle(const raft::Raft& raft, raft::LogIndex match) {
+  const raft::Log& log = raft.log();
   if (match + kMaxEntriesBehind < log.last_index() || match < log.start().index) return false;
+  // Uncommitted bytes do not count. Under a load of large values, all followers lack those, and none could take over.
   size_t bytes = 0;
-  for (raft::LogIndex index = match + 1; index <= log.last_index(); ++index) bytes += log.At(index)->bytes();
+  for (raft::LogIndex index = match + 1; index <= raft.commit(); ++index) bytes += log.At(index)->bytes();
   return bytes <= kMaxBytesBehind;
 }
 
@@ -54,7 +56,7 @@ bool PeerTracker::IsCaughtUp(const raft::Raft& raft, raft::ReplicaId peer, Insta
   const raft::Progress& progress = found->second;
   // In a short log, even an empty replica lacks only a few entries.
   if (progress.match == raft::LogIndex() || progress.state == raft::Progress::State::kSnapshot) return false;
-  return (!recent_ends_.empty() && progress.match >= recent_ends_.front()) || LacksLittle(raft.log(), progress.match);
+  return (!recent_ends_.empty() && progress.match >= recent_ends_.front()) || LacksLittle(raft, progress.match);
 }
 
 Beats::DiskNews PeerTracker::NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const {

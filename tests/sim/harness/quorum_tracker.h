@@ -20,7 +20,7 @@ class QuorumTracker {
             Instant now);
   // Whether the node was a voter of the shard at some time after `since`, while the others were no quorum.
   bool WasNeeded(const std::string& node, ShardId shard, Instant since) const;
-  // Whether the node's replica is behind, and waits for space or for a snapshot.
+  // Whether the node's replica is behind and appends nothing, as when it waits for space or for a snapshot.
   bool IsStuck(const std::string& node, ShardId shard, Instant now) const;
 
  private:

@@ -70,6 +70,8 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
   }
   if (logs.unfinished.contains(kMapShard)) of_replicas.insert(logs.unfinished.at(kMapShard));  // it always fits
 
+  for (const auto& [shard, state] : logs.unfinished) node.transfers.insert(state);
+
   const Instant now = machines_.simulator().Now();
   const std::map<StateId, StateSize> before = std::exchange(node.sizes, {});
   std::vector<StateId> grown_in_background;
@@ -83,7 +85,10 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
       continue;
     }
     if (size.bytes > was.bytes) node.recent.push_back({now, size.bytes - was.bytes});
-    if (!of_replicas_before.contains(state)) node.recent.push_back({now, was.history_bytes, /*is_snapshot=*/true});
+    // The children of a split get no such time, because the split has reserved the space for their history.
+    if (!of_replicas_before.contains(state) && node.transfers.contains(state)) {
+      node.recent.push_back({now, was.history_bytes, /*is_snapshot=*/true});
+    }
     history_grew |= size.history_bytes > was.history_bytes;
     if (!keep_history.contains(state)) history += static_cast<int64_t>(size.history_bytes);
   }

@@ -50,6 +50,7 @@ class SpaceChecker {
     Instant run_began;
     std::map<StateId, StateSize> sizes;
     std::set<StateId> of_replicas;
+    std::set<StateId> transfers;  // all states that snapshot transfers have written
     std::deque<Growth> recent;
   };
 

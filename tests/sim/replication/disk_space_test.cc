@@ -260,6 +260,8 @@ TEST_F(FiniteDisksTest, AReplicaThatLacksAFewLargeEntriesIsNotInSync) {
   cluster.Start("n3");
   RunFor(absl::Seconds(5));
   EXPECT_EQ(Placed().under_replicated_shards_size(), 1);
+  Resize("n3", 90'000);
+  EXPECT_TRUE(Eventually([&] { return Placed().balanced(); })) << Status();
 }
 
 TEST_F(FiniteDisksTest, AReplicaWithoutItsDataKeepsItsTermAndLogThroughACrash) {

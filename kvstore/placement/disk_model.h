@@ -28,7 +28,7 @@ class DiskModel {
   // Without a report, or without a measured disk, everything fits and the disk counts as empty.
   explicit DiskModel(const NodeSpace* report = nullptr);
 
-  // For a replica that the node has, or has reserved the space for, or reports that it cannot fit.
+  // For a replica that takes no further space: the node has it, has reserved its space, or has no space for it.
   void Keep(uint64_t bytes) { planned_bytes_ += bytes; }
   // For one that has yet to get its space.
   void Receive(uint64_t bytes);

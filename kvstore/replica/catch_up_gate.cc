@@ -26,7 +26,8 @@ bool CatchUpGate::Admits(const raft::Raft& raft, const raft::Message& message, I
   const bool fits = !catches_up || host_.disk.space->AdmitCatchUp(bytes);
   if (!fits && !MayUseReserve(raft, now)) return Pause(now);
   paused_since_.reset();
-  // This refusal is no pause: it lasts only until the disk has been measured, so it must not lead to a snapshot.
+  // If the account refuses here, it only waits for its next measurements. That does not count as a pause, because a
+  // long pause starts a snapshot transfer, and the shard would then wait for the whole snapshot.
   return fits || host_.disk.space->AdmitCatchUpWithinReserve(bytes);
 }
 

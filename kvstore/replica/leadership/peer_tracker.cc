@@ -3,8 +3,8 @@
 namespace troupe::replica {
 namespace {
 
-// A replica that lacks no more entries and bytes than this catches up within a moment. The bytes count too, because a
-// few large entries can be more than its disk has space for.
+// A replica that lacks no more entries and bytes than this usually catches up within a moment. The bytes count too,
+// because a few large entries can be more than its disk has space for.
 constexpr uint64_t kMaxEntriesBehind = 64;
 constexpr size_t kMaxBytesBehind = 2 << 20;
 // So does one that has all but the entries of these last ticks, which a long link keeps in flight.

@@ -85,7 +85,8 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
       continue;
     }
     if (size.bytes > was.bytes) node.recent.push_back({now, size.bytes - was.bytes});
-    // The children of a split get no such time, because the split has reserved the space for their history.
+    // History that arrives in a snapshot gets the same time to be trimmed as new writes. That of a split's children
+    // does not, because the split has reserved its space.
     if (!of_replicas_before.contains(state) && node.transfers.contains(state)) {
       node.recent.push_back({now, was.history_bytes, /*is_snapshot=*/true});
     }

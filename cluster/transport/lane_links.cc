@@ -119,6 +119,18 @@ std::string LaneLinks::WhyUnreached(const std::string& peer) const {
   return stream != nullptr && stream->phase == Phase::kOpen ? "" : link->second.failure;
 }
 
+std::string LaneLinks::RedialIfFailed(const std::string& peer) {
+  std::string failure = WhyUnreached(peer);
+  if (failure.empty()) return failure;
+  MutexLock lock(mutex_);
+  const auto link = links_.find(peer);
+  if (running_ && link != links_.end() && link->second.stream == nullptr &&
+      link->second.redial_at <= EventLoop::Now()) {
+    Dial(peer, link->second);
+  }
+  return failure;
+}
+
 LaneStats LaneLinks::Stats() const {
   MutexLock lock(mutex_);
   LaneStats stats = stats_;

@@ -79,6 +79,8 @@ class LaneLinks {
   void Disconnect(const std::string& peer);
   LaneStats Stats() const;
   std::string WhyUnreached(const std::string& peer) const;
+  // Returns the same as WhyUnreached.
+  std::string RedialIfFailed(const std::string& peer);
 
  private:
   static constexpr Duration kMinRedial = absl::Milliseconds(100);

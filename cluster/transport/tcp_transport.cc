@@ -175,6 +175,14 @@ std::string TcpTransport::WhyUnreached(const std::string& peer) const {
   return impl_->Of(Lane::kControl).WhyUnreached(peer);
 }
 
+std::string TcpTransport::RedialFailedLanes(const std::string& peer) {
+  std::string reason;
+  for (const Lane lane : {Lane::kRaft, Lane::kActors, Lane::kBulk}) {
+    if (std::string failure = impl_->Of(lane).RedialIfFailed(peer); !failure.empty()) reason = std::move(failure);
+  }
+  return reason;
+}
+
 LaneStats TcpTransport::Stats(Lane lane) const { return impl_->Of(lane).Stats(); }
 
 }  // namespace troupe

@@ -81,6 +81,7 @@ class TcpTransport final : public Transport {
   bool Append(const std::string& peer, Lane lane, uint64_t frame, std::string_view bytes) override;
   void Disconnect(const std::string& peer) override;
   std::string WhyUnreached(const std::string& peer) const override;
+  std::string RedialFailedLanes(const std::string& peer) override;
 
   LaneStats Stats(Lane lane) const;
 

@@ -183,6 +183,24 @@ TEST(TcpTransportTest, WhyAPeerIsNotReachedIsKnownUntilItIsReached) {
   }));
 }
 
+TEST(TcpTransportTest, AFailedLaneIsRedialledWithoutAFrame) {
+  TestNode a;
+  auto b = std::make_unique<TestNode>();
+  const std::string address = b->address();
+  const int port = b->port();
+  b = nullptr;
+  EXPECT_EQ(a.transport().RedialFailedLanes(address), "") << "no lane has been dialled";
+
+  ASSERT_TRUE(a.transport().Send(address, Lane::kActors, "anyone?").ok());
+  const std::string why = address + " cannot be reached: connection refused";
+  EXPECT_TRUE(Eventually([&] { return a.transport().RedialFailedLanes(address) == why; }));
+
+  b = std::make_unique<TestNode>(port);
+  EXPECT_TRUE(Eventually([&] { return a.transport().RedialFailedLanes(address).empty(); }));
+  EXPECT_EQ(a.transport().Stats(Lane::kActors).connections, 1);
+  EXPECT_EQ(a.transport().Stats(Lane::kBulk).connections, 0);
+}
+
 TEST(TcpTransportTest, AfterAFailedDialSendRefusesAtOnceForAWhile) {
   TestNode a;
   const std::string nobody = [] { return TestNode().address(); }();

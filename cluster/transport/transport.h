@@ -95,6 +95,10 @@ class Transport {
     (void)peer;
     return "";
   }
+
+  // Dials `peer` again on each lane for Raft, actors or snapshots whose last dial has failed, and returns the reason of
+  // one such failure. Empty if there is none. Without this, a lane would be dialled again only for its next frame.
+  virtual std::string RedialFailedLanes(const std::string& /*peer*/) { return ""; }
 };
 
 }  // namespace troupe

@@ -211,6 +211,7 @@ void Store::Handle(RaftTick, Context& context) {
         shards.push_back(shard);
     }
     health_.Look(shards);
+    health_.LookAtLanes(around_.transport);
     KeepClock(context);
     LookAtDisk(context);
     EraseSplitParents(context);

@@ -25,6 +25,8 @@ constexpr int kPatientLooks = 3;
 // A disk looks slow as well when the others were last measured at a quieter time. All nodes then probe theirs once a
 // second, and their medians are current when half of the samples are new.
 constexpr int kLooksUntilDisksCompare = SyncLatency::kWindow / 2 + 4;
+// A dial may time out on a busy peer, and a node that has just started may not know a peer's new address yet.
+constexpr Duration kUndialableUntilReported = absl::Seconds(4);
 constexpr int kLooksUntilDiskHangs = 5;
 constexpr size_t kMaxNamedShards = 8;
 
@@ -247,6 +249,30 @@ void StoreHealth::LookAtLinks(const std::set<uint32_t>& unreachable) {
                    "nodes lead their shards",
          .own = true},
         absl::Seconds(1));
+  }
+}
+
+// Each lane has its own connection. If a peer advertises a wrong address, or a firewall blocks one direction, only the
+// lanes that the peer has dialled itself work. Heartbeats may be among those, so LookAtLinks would find nothing.
+void StoreHealth::LookAtLanes(Transport& transport) {
+  const std::map<uint32_t, Instant> before = std::exchange(undialable_, {});
+  const std::shared_ptr<const ClusterMap> map = routes_.shared_map();
+  for (const ClusterMap::Node& node : map->nodes) {
+    if (!beats_.Heard(node.number, Now())) continue;
+    const std::optional<Directory::Holder> peer = cluster_.Find(NodeName(node.number));
+    const std::string reason = peer.has_value() ? transport.RedialFailedLanes(peer->node.address) : "";
+    if (reason.empty()) continue;
+    const Instant since = undialable_[node.number] = before.contains(node.number) ? before.at(node.number) : Now();
+    if (Now() - since < kUndialableUntilReported) continue;
+    const std::string name = routes_.NodeNameOf(MakeReplicaId(node.number, 0));
+    cluster_.health().Report(
+        Now(), absl::StrCat("connections to ", name),
+        {.summary = absl::StrCat("node ", name, " is up, but node ", cluster_.self().name,
+                                 " cannot connect to the address that it advertises, so some messages are lost"),
+         .remedy = absl::StrCat("check the --advertise of ", name, ", and the network and firewalls between the two"),
+         .details = reason,
+         .own = true},
+        kUntilNextLook);
   }
 }
 

@@ -42,6 +42,8 @@ class StoreHealth {
   void LookAtDisk(const Beats::DiskNews& disk);
   // Tells which live nodes this one is cut off from.
   void LookAtLinks(const std::set<uint32_t>& unreachable);
+  // Finds peers that send heartbeats, but that this node cannot dial on another lane. To be called about once a second.
+  void LookAtLanes(Transport& transport);
   // Tells of an error of the state store; only damage and a full disk matter here. May be called on any thread.
   void Failed(const absl::Status& error);
   // Tells what becomes of a shard's damaged copy here. May be called on any thread.
@@ -67,7 +69,8 @@ class StoreHealth {
   const Beats& beats_;
   const Disk disk_;
   const size_t max_queued_log_bytes_;
-  std::map<ShardId, Instant> leaderless_;  // since when
+  std::map<ShardId, Instant> leaderless_;   // since when
+  std::map<uint32_t, Instant> undialable_;  // by node: since when a lane's dials have failed
   // These count calls, which come once a second.
   int looks_ = 0;
   int looks_without_leaders_ = 0;

@@ -52,6 +52,7 @@ class Quarantine final : public Transport, private FrameReceiver {
   }
   void Disconnect(const std::string& peer) override { transport_.Disconnect(peer); }
   std::string WhyUnreached(const std::string& peer) const override { return transport_.WhyUnreached(peer); }
+  std::string RedialFailedLanes(const std::string& peer) override { return transport_.RedialFailedLanes(peer); }
 
  private:
   class Keeper;

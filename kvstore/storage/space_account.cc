@@ -141,16 +141,22 @@ uint64_t SpaceAccount::ReserveForRestore(uint64_t bytes) {
   return 0;
 }
 
+uint64_t SpaceAccount::EstimateWrite(const Running& work, uint64_t bytes) const {
+  const uint64_t written = StoredBytes(work) + work.recent.bytes();
+  if (written >= work.claim.bytes) return bytes;
+  // The claim and the source count bytes after compression, so what is left of them may cover a write that looks
+  // larger. Both are estimates, so a write is also expected to compress no better than the earlier ones have.
+  const uint64_t remaining = std::max(work.claim.bytes, work.source_bytes) - written;
+  const auto like_earlier_writes = static_cast<uint64_t>(static_cast<double>(bytes) * work.stored_share);
+  return std::max(std::min(bytes, remaining), like_earlier_writes);
+}
+
 Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
   MutexLock lock(mutex_);
-  // The reservation counts bytes after compression, so it may cover a write that looks larger. But the shard may also
-  // have outgrown the reservation, so a write is expected to compress no better than the earlier ones have. Once the
-  // reservation is used up, the work may go on with space that no other work has reserved.
+  const uint64_t cost = EstimateWrite(work, bytes);
+  // Once its reservation is used up, the work may go on with space that no other work has reserved.
   const uint64_t unwritten = UnwrittenBytes(work);
-  const uint64_t covered = MinusOrZero(unwritten, work.recent.bytes());
-  const auto expected = static_cast<uint64_t>(static_cast<double>(bytes) * work.stored_share);
-  const uint64_t cost = covered > 0 ? std::max(std::min(bytes, covered), expected) : bytes;
-  const uint64_t of_others = covered > 0 ? 0 : ReservedBytes() - unwritten;
+  const uint64_t of_others = unwritten > work.recent.bytes() ? 0 : ReservedBytes() - unwritten;
   const int64_t left = BytesUntil(work.limit);
   if (std::cmp_less(left, cost + of_others + recent_.bytes())) {
     return recent_.bytes() > 0 && left > 0 ? Admission::kRetry : Admission::kNoSpace;
@@ -331,6 +337,11 @@ bool SpaceAccount::AwaitsSizeOf(StateId state) const {
 void SpaceReservation::Track(StateId state) {
   MutexLock lock(account_->mutex_);
   work_->states.push_back(state);
+}
+
+void SpaceReservation::SetSourceBytes(uint64_t bytes) {
+  MutexLock lock(account_->mutex_);
+  work_->source_bytes = bytes;
 }
 
 }  // namespace troupe

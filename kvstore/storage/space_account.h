@@ -112,6 +112,7 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
     std::vector<StateId> states = {};  // what they hold has been written
     Limit limit = Limit::kSpareSpace;
     RecentWrites recent = {};
+    uint64_t source_bytes = 0;  // see SpaceReservation::SetSourceBytes
     bool has_written = false;
     uint64_t admitted_bytes = 0;  // before compression
     double stored_share = 0;      // how much of the admitted bytes its states took at the last measurement, at most 1
@@ -130,6 +131,8 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   uint64_t BytesOf(StateId state) const TROUPE_REQUIRES(mutex_);
   uint64_t StoredBytes(const Running& work) const TROUPE_REQUIRES(mutex_);
   uint64_t UnwrittenBytes(const Running& work) const TROUPE_REQUIRES(mutex_);
+  // The disk space that a write of `bytes`, counted before compression, is expected to take.
+  uint64_t EstimateWrite(const Running& work, uint64_t bytes) const TROUPE_REQUIRES(mutex_);
   uint64_t ReservedBytes() const TROUPE_REQUIRES(mutex_);
   uint64_t MissingFor(uint64_t bytes) const TROUPE_REQUIRES(mutex_);
   uint64_t OutdatedBytes() const TROUPE_REQUIRES(mutex_);
@@ -167,6 +170,9 @@ class SpaceReservation {
 
   // Names a state that the work writes to. The reservation shrinks as that state grows.
   void Track(StateId state);
+  // Tells the present size of the state that the work copies, which may have outgrown the claim. The reservation stays
+  // as it is, because the source may be larger only by rows that await compaction.
+  void SetSourceBytes(uint64_t bytes);
   // Call this before writing so many bytes, counted before compression.
   Admission Admit(uint64_t bytes) { return account_->Admit(*work_, bytes); }
 

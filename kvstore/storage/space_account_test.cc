@@ -90,6 +90,19 @@ TEST_F(SpaceAccountTest, AWriteIsExpectedToCompressNoBetterThanTheEarlierOnes) {
   EXPECT_EQ(last_write_with(/*stored=*/400), Admission::kGranted);
 }
 
+TEST_F(SpaceAccountTest, AFirstWriteIsChargedByThePresentSizeOfItsSource) {
+  const auto first_write_with = [&](uint64_t source_bytes) {
+    spare_ = 800;
+    Measure(2);
+    const auto work = Transfer(1, 500);
+    work->SetSourceBytes(source_bytes);
+    EXPECT_EQ(account_->Report().reserved_bytes, 500);
+    return work->Admit(2000);
+  };
+  EXPECT_EQ(first_write_with(/*source_bytes=*/801), Admission::kNoSpace);
+  EXPECT_EQ(first_write_with(/*source_bytes=*/800), Admission::kGranted) << "the write compresses to that size";
+}
+
 TEST_F(SpaceAccountTest, ANeededFollowerCannotOverrunTheReserveBetweenTwoMeasurements) {
   const auto measure = [&](uint64_t usable_reserve) {
     account_->SetVolumes({.spare_bytes = -10, .reserve_bytes = 160, .usable_reserve = usable_reserve});

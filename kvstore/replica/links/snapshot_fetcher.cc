@@ -254,6 +254,7 @@ absl::Status SnapshotFetcher::Gather(const Frame& piece, Fetch& fetch) {
   fetch.moment = *applied;
   fetch.layout = piece.layout();
   if (piece.piece_bytes() > 0) fetch.piece_bytes = std::min<size_t>(piece.piece_bytes(), Snapshots::kPieceBytes);
+  if (piece.from().empty()) fetch.space->SetSourceBytes(piece.stored_bytes());
   fetch.gathered_bytes += piece.ByteSizeLong();
   AddPiece(piece, fetch.resumes, fetch.gathered);
   if (piece.next().empty()) fetch.gathered.applied = *applied;

@@ -46,9 +46,10 @@ void MoveRows(StateView::Piece& piece, internal::v1::SnapshotFrame& frame) {
 // Answers the requests of one transfer, on one blocking thread at a time.
 class SnapshotSender::PieceReader {
  public:
-  PieceReader(std::unique_ptr<StateView> view, StateStats stats, uint64_t rate)
+  PieceReader(std::unique_ptr<StateView> view, StateStats stats, StateSize size, uint64_t rate)
       : view_(std::move(view)),
         meter_(stats),
+        size_(size),
         piece_bytes_(std::clamp<uint64_t>(rate / kMinPiecesPerSecond, 1, Snapshots::kPieceBytes)) {}
 
   absl::StatusOr<Frame> Read(const Frame& request, size_t window_bytes) {
@@ -71,6 +72,7 @@ class SnapshotSender::PieceReader {
     response.set_next(std::move(piece->next));
     response.set_applied(EncodeApplied(view_->applied()));
     response.set_layout(view_->layout().boundary());
+    if (request.from().empty()) response.set_stored_bytes(size_.bytes);
     if (pipelined) Announce(window_bytes, response);
     return response;
   }
@@ -98,6 +100,7 @@ class SnapshotSender::PieceReader {
 
   const std::unique_ptr<StateView> view_;
   SnapshotMeter meter_;
+  const StateSize size_;
   const size_t piece_bytes_;
   std::optional<std::string> furthest_;  // the place of the last piece that was counted
   std::optional<double> share_;
@@ -134,7 +137,7 @@ void SnapshotSender::Open(const Key& key, const Frame& request, Context& context
     const StateStats stats = states.Stats({state}).value_or(StateStats());
     absl::StatusOr<std::unique_ptr<StateView>> view = states.OpenView(state);
     if (!view.ok()) return view.status();
-    return std::make_shared<PieceReader>(*std::move(view), stats, rate);
+    return std::make_shared<PieceReader>(*std::move(view), stats, states.Sizes({state})[state], rate);
   };
   auto opened = [this, context, key, request, state](absl::StatusOr<std::shared_ptr<PieceReader>> reader) mutable {
     if (!reader.ok()) return ReadFailed(key, request, {state, reader.status()}, context);

@@ -60,66 +60,81 @@ void SpaceChecker::LookAtQuorums() {
 }
 
 void SpaceChecker::LookAt(const std::string& name, Node& node) {
+  const Step step = Measure(node);
+  const int64_t spare = SpareBytes(name);
+  node.is_full = spare < (node.is_full ? static_cast<int64_t>(MarginToResume(machines_.disk_reserve.bytes)) : 0);
+  node.is_exhausted = spare < -static_cast<int64_t>(machines_.disk_reserve.bytes / 4 * 3);
+  // A crash changes the disk without anybody writing.
+  if (!finding_.empty() || !machines_.up(name) || spare >= 0) return;
+  CheckBackgroundWork(name, step.grown_in_background);
+  if (step.history_grew) CheckHistory(name);
+}
+
+SpaceChecker::Step SpaceChecker::Measure(Node& node) const {
   const MemoryLogs& logs = node.disk->logs->now();
   const std::set<StateId> of_replicas_before = std::exchange(node.of_replicas, {});
-  std::set<StateId>& of_replicas = node.of_replicas;
-  std::set<StateId> keep_history;
-  for (const auto& [shard, log] : logs.logs) {
-    of_replicas.insert(log.copy.state);
-    if (MustKeepHistory(name, shard)) keep_history.insert(log.copy.state);
-  }
-  if (logs.unfinished.contains(kMapShard)) of_replicas.insert(logs.unfinished.at(kMapShard));  // it always fits
-
+  for (const auto& [shard, log] : logs.logs) node.of_replicas.insert(log.copy.state);
+  if (logs.unfinished.contains(kMapShard)) node.of_replicas.insert(logs.unfinished.at(kMapShard));  // it always fits
   for (const auto& [shard, state] : logs.unfinished) node.transfers.insert(state);
 
   const Instant now = machines_.simulator().Now();
   const std::map<StateId, StateSize> before = std::exchange(node.sizes, {});
-  std::vector<StateId> grown_in_background;
-  bool history_grew = false;
-  int64_t history = 0;
+  Step step;
   for (const auto& [state, content] : node.disk->states->now().states) {
     const StateSize size = node.sizes[state] = content.Size();
     const StateSize was = before.contains(state) ? before.at(state) : StateSize();
-    if (!of_replicas.contains(state)) {
-      if (size.bytes > was.bytes) grown_in_background.push_back(state);
+    if (!node.of_replicas.contains(state)) {
+      if (size.bytes > was.bytes) step.grown_in_background.push_back(state);
       continue;
     }
-    if (size.bytes > was.bytes) node.recent.push_back({now, size.bytes - was.bytes});
+    if (size.bytes > was.bytes) node.recent.push_back({now, state, size.bytes - was.bytes});
     // History that arrives in a snapshot gets the same time to be trimmed as new writes. That of a split's children
     // does not, because the split has reserved its space.
     if (!of_replicas_before.contains(state) && node.transfers.contains(state)) {
-      node.recent.push_back({now, was.history_bytes, /*is_snapshot=*/true});
+      node.recent.push_back({now, state, was.history_bytes, /*is_snapshot=*/true});
     }
-    history_grew |= size.history_bytes > was.history_bytes;
-    if (!keep_history.contains(state)) history += static_cast<int64_t>(size.history_bytes);
+    step.history_grew |= size.history_bytes > was.history_bytes;
   }
   while (!node.recent.empty() && now - node.recent.front().time > kTimeToTrim) node.recent.pop_front();
-  int64_t unmeasured = 0;
-  int64_t untrimmed = 0;
-  for (const Growth& growth : node.recent) {
-    untrimmed += static_cast<int64_t>(growth.bytes);
-    if (!growth.is_snapshot && now - growth.time <= kTimeToMeasure) unmeasured += static_cast<int64_t>(growth.bytes);
-  }
+  return step;
+}
 
-  node.is_full =
-      SpareBytes(name) < (node.is_full ? static_cast<int64_t>(MarginToResume(machines_.disk_reserve.bytes)) : 0);
-  node.is_exhausted = SpareBytes(name) < -static_cast<int64_t>(machines_.disk_reserve.bytes / 4 * 3);
-  // A crash changes the disk without anybody writing.
-  if (!finding_.empty() || !machines_.up(name)) return;
-  const int64_t spare = SpareBytes(name);
-  const int64_t measured_spare = spare + unmeasured;
-  const auto may_use_reserve = [&](StateId state) { return MayUseReserve(name, state, measured_spare); };
-  if (measured_spare < 0 && !std::ranges::all_of(grown_in_background, may_use_reserve)) {
-    finding_ = absl::StrCat("background: ", name, " is ", -spare, " bytes into its reserve");
+void SpaceChecker::CheckBackgroundWork(const std::string& name, const std::vector<StateId>& grown) {
+  const Instant now = machines_.simulator().Now();
+  int64_t measured_spare = SpareBytes(name);
+  for (const Growth& growth : nodes_.at(name).recent) {
+    if (!growth.is_snapshot && now - growth.time <= kTimeToMeasure)
+      measured_spare += static_cast<int64_t>(growth.bytes);
   }
+  const auto may_use_reserve = [&](StateId state) { return MayUseReserve(name, state, measured_spare); };
+  if (measured_spare >= 0 || std::ranges::all_of(grown, may_use_reserve)) return;
+  finding_ = absl::StrCat("background: ", name, " is ", -SpareBytes(name), " bytes into its reserve");
+}
+
+void SpaceChecker::CheckHistory(const std::string& name) {
+  const Node& node = nodes_.at(name);
+  const Instant now = machines_.simulator().Now();
   // A crash brings back history that was trimmed, and the node has to apply its log again to get to the trim.
   if (now - node.run_began < kTimeToTrim) return;
   // A trim is a log entry, which a shard may be unable to commit while one of its nodes writes nothing at all.
   if (now - exhaustion_ < kTimeToTrim) return;
-  const auto always_allowed = static_cast<int64_t>(machines_.disk_reserve.bytes / 16);
-  if (history_grew && spare < 0 && history - always_allowed - untrimmed >= -spare) {
-    finding_ = absl::StrCat("history: ", name, " is ", -spare, " bytes into its reserve, with a history of ", history);
+  std::set<StateId> excused;
+  int64_t history = 0;
+  for (const auto& [shard, log] : node.disk->logs->now().logs) {
+    if (MustKeepHistory(name, shard)) {
+      excused.insert(log.copy.state);
+    } else {
+      history += static_cast<int64_t>(SizeOf(name, shard).history_bytes);
+    }
   }
+  int64_t overdue = history - static_cast<int64_t>(machines_.disk_reserve.bytes / 16);
+  for (const Growth& growth : node.recent) {
+    // The growth of an excused state is not part of `history`, so it would hide the history of other states.
+    if (!excused.contains(growth.state)) overdue -= static_cast<int64_t>(growth.bytes);
+  }
+  if (overdue < -SpareBytes(name)) return;
+  finding_ = absl::StrCat("history: ", name, " is ", -SpareBytes(name), " bytes into its reserve, with a history of ",
+                          history);
 }
 
 // An outdated replica cannot apply a trim. Its node may drop the whole state instead, but only while a quorum of other

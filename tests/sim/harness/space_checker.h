@@ -13,6 +13,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "actor/base/time.h"
 #include "kvstore/storage/memory/memory_disk.h"
@@ -35,9 +36,10 @@ class SpaceChecker {
   StateSize SizeOf(const std::string& node, ShardId shard) const;
 
  private:
-  // What the replicas' own states have gained in one step.
+  // What a replica's own state has gained in one step.
   struct Growth {
     Instant time;
+    StateId state;
     uint64_t bytes = 0;
     bool is_snapshot = false;  // the history that came with a snapshot, which has had no time to be trimmed either
   };
@@ -54,9 +56,18 @@ class SpaceChecker {
     std::deque<Growth> recent;
   };
 
+  struct Step {
+    std::vector<StateId> grown_in_background;
+    bool history_grew = false;
+  };
+
   bool MayUseReserve(const std::string& name, StateId state, int64_t spare) const;
   bool MustKeepHistory(const std::string& name, ShardId shard) const;
   void LookAt(const std::string& name, Node& node);
+  // Updates `node` from its disk, and returns what has changed.
+  Step Measure(Node& node) const;
+  void CheckBackgroundWork(const std::string& name, const std::vector<StateId>& grown);
+  void CheckHistory(const std::string& name);
   void LookAtQuorums();
 
   SimMachines& machines_;

@@ -188,6 +188,32 @@ TEST_F(SpaceReclaimerTest, ADroppedStateLargerThanTheFreeSpaceIsReclaimed) {
   EXPECT_EQ((*stores_.states->OpenView(kState))->Read("", SIZE_MAX)->records.size(), size_t{kKeys} / 2);
 }
 
+TEST_F(SpaceReclaimerTest, ADroppedStateIsCutOutOfTheTableThatItSharesWithASmallOne) {
+  constexpr DiskReserve kForLargerTables{.bytes = 32 * kMiB, .percent = 0};
+  const auto tick = [&](int ticks) {
+    for (int i = 0; i < ticks; ++i) ASSERT_EQ(reclaimer_->Tick(DiskRoom::kLow, kForLargerTables), absl::OkStatus());
+  };
+  capacity_ = 44 * kMiB;
+  const StateId small = kState + 1, dropped = kState + 2;
+  Apply({.writes = {{"key", "value", 1}}, .applied = At(1)}, small);
+  for (int i = 0; i < kKeys + 600; ++i) {
+    if (i % 200 == 0) tick(2);
+    Apply({.writes = {{Key(i), RandomBytes(10'000), 1}}, .applied = At(1)}, i < kKeys ? kState : dropped);
+  }
+  tick(2);
+  ASSERT_EQ(stores_.states->Drop(dropped), absl::OkStatus());
+  tick(4);
+  EXPECT_LT(Used(), 20'500'000u);
+  const auto files = files_->Files();
+  tick(20);
+  EXPECT_EQ(files_->Files(), files);
+
+  Restart();
+  EXPECT_EQ((*stores_.states->OpenView(kState))->Read("", SIZE_MAX)->records.size(), size_t{kKeys});
+  EXPECT_EQ((*stores_.states->OpenView(small))->Read("", SIZE_MAX)->records.size(), 1u);
+  EXPECT_EQ((*stores_.states->OpenView(dropped))->Read("", SIZE_MAX)->records.size(), 0u);
+}
+
 TEST_F(SpaceReclaimerTest, ADiskFullOfLiveDataIsLeftAlone) {
   Fill();
   Tick(2);

@@ -90,4 +90,15 @@ std::optional<CompactionStep> PlanCompaction(const TableLevels& levels, uint64_t
   return std::nullopt;
 }
 
+std::vector<CompactionStep> PlanSplitsAround(const TableLevels& levels, const std::string& begin,
+                                             const std::string& end, uint64_t budget) {
+  std::vector<CompactionStep> steps;
+  for (const TableGroup& group : GroupNeighbours(levels.back())) {
+    const auto spans = [&](const std::string& key) { return group.smallest < key && key <= group.largest; };
+    if (group.busy || group.may_shrink || group.bytes > budget || !(spans(begin) || spans(end))) continue;
+    steps.push_back({group.names, static_cast<int>(levels.size()) - 1, {begin, end}});
+  }
+  return steps;
+}
+
 }  // namespace troupe

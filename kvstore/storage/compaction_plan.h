@@ -37,6 +37,11 @@ struct CompactionStep {
 // reached, or if no step fits.
 std::optional<CompactionStep> PlanCompaction(const TableLevels& levels, uint64_t budget);
 
+// The steps after which no table of the last level has keys both inside and outside [begin, end). It leaves out the
+// tables that are busy, exceed `budget`, or have deletions, which PlanCompaction removes first.
+std::vector<CompactionStep> PlanSplitsAround(const TableLevels& levels, const std::string& begin,
+                                             const std::string& end, uint64_t budget);
+
 }  // namespace troupe
 
 #endif  // TROUPE_KVSTORE_STORAGE_COMPACTION_PLAN_H_

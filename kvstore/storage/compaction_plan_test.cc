@@ -51,6 +51,25 @@ TEST(CompactionPlanTest, NeighboursWithACommonKeyCountTogether) {
   EXPECT_EQ(Planned(levels, 21), "ab ac cf to 2");
 }
 
+TEST(CompactionPlanTest, OnlyTablesThatSpanAnEndOfARangeAreSplitAroundIt) {
+  TableLevels levels = {{Keys("az", 1)}, LastLevel()};
+  const auto split = [&](const std::string& begin, const std::string& end, uint64_t budget = 10) {
+    std::string tables;
+    for (const CompactionStep& step : PlanSplitsAround(levels, begin, end, budget)) {
+      EXPECT_EQ(step.output_level, 1);
+      EXPECT_EQ(step.split_at, (std::vector{begin, end}));
+      for (const std::string& input : step.inputs) tables += input + " ";
+    }
+    return tables;
+  };
+  EXPECT_EQ(split("b", "i"), "ac gi ");
+  EXPECT_EQ(split("d", "g"), "");
+  EXPECT_EQ(split("b", "i", /*budget=*/9), "");
+  levels[1][0].busy = true;
+  levels[1][2].has_deletions = true;
+  EXPECT_EQ(split("b", "i"), "");
+}
+
 TEST(CompactionPlanTest, TheLastLevelIsRewrittenOnlyForDeletionsAndOnlyOnce) {
   TableLevels levels = {{}, LastLevel()};
   EXPECT_EQ(Planned(levels, 99), "nothing");

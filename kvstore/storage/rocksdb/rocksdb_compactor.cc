@@ -281,6 +281,15 @@ absl::Status Compactor::CompactInSteps(uint64_t preferred_bytes) {
   }
 }
 
+absl::Status Compactor::SplitTablesAround(const DeletedRange& range) {
+  const TableLevels levels = ListTables(db_, db_.GetLatestSequenceNumber(), {});
+  absl::Status status;
+  for (const CompactionStep& step : PlanSplitsAround(levels, range.begin, range.end, budget_() / 2)) {
+    status.Update(Run(db_, step).status());
+  }
+  return status;
+}
+
 std::vector<DeletedRange> Compactor::TakeUnread(DeletedRanges& ranges) const {
   const uint64_t oldest_snapshot = Property(db_, Properties::kOldestSnapshotSequence);
   return ranges.Take(oldest_snapshot == 0 ? UINT64_MAX : oldest_snapshot);

@@ -42,6 +42,8 @@ class Compactor {
   // Follows PlanCompaction until it has no further step. Writes nothing if nothing was flushed since the last time.
   // A step writes no more than `preferred_bytes` if there is such a step.
   absl::Status CompactInSteps(uint64_t preferred_bytes = UINT64_MAX);
+  // Follows PlanSplitsAround, so that the range's rows in the last level have tables of their own.
+  absl::Status SplitTablesAround(const DeletedRange& range);
 
   // Takes the ranges that no open snapshot reads any more. Compacting the others would free nothing.
   std::vector<DeletedRange> TakeUnread(DeletedRanges& ranges) const;

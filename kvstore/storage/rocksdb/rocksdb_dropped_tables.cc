@@ -30,15 +30,17 @@ bool HasOwnTables(StateId state, rocksdb::DB& db) {
   });
 }
 
-// Whether the tables hold so many records of the state that a compaction could give them a table of their own.
-bool MayGetOwnTables(StateId state, rocksdb::DB& db) {
+// The ranges in which the tables hold so many records of the state that a compaction could give them their own table.
+std::vector<DeletedRange> LargeRangesOf(StateId state, rocksdb::DB& db) {
   constexpr uint64_t kMinBytes = 1 << 20;
-  return std::ranges::any_of(kRecordKinds, [&](char kind) {
+  std::vector<DeletedRange> ranges;
+  for (const char kind : kRecordKinds) {
     const std::string first = StateKey(kind, state), last = StateKey(kind, state + 1);
     const rocksdb::Range records(first, last);
     uint64_t bytes = 0;
-    return db.GetApproximateSizes(&records, 1, &bytes).ok() && bytes >= kMinBytes;
-  });
+    if (db.GetApproximateSizes(&records, 1, &bytes).ok() && bytes >= kMinBytes) ranges.push_back({first, last});
+  }
+  return ranges;
 }
 
 // After an error, the tables are left to compactions.
@@ -65,25 +67,29 @@ void DroppedTables::Add(StateId state) {
   dropped_at_[state] = db_.GetLatestSequenceNumber();
 }
 
-void DroppedTables::DeleteUnread() {
+std::vector<DeletedRange> DroppedTables::DeleteUnread() {
   std::vector<StateId> unread;
   {
     // Under the lock, so that no state is dropped after the snapshots were checked.
     MutexLock lock(mutex_);
     uint64_t oldest_snapshot = 0;
-    if (!db_.GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest_snapshot)) return;
+    if (!db_.GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest_snapshot)) return {};
     for (const auto& [state, dropped_at] : dropped_at_) {
       // An older snapshot still reads the state.
       if (oldest_snapshot == 0 || oldest_snapshot >= dropped_at) unread.push_back(state);
     }
   }
+  std::vector<DeletedRange> remaining;
   for (const StateId state : unread) {
     DeleteTablesOf(state, db_);
+    const std::vector<DeletedRange> ranges = LargeRangesOf(state, db_);
+    remaining.insert(remaining.end(), ranges.begin(), ranges.end());
     // A compaction that began before the drop writes the records again, so a later call has to delete its output.
-    if (MayGetOwnTables(state, db_)) continue;
+    if (!ranges.empty()) continue;
     MutexLock lock(mutex_);
     dropped_at_.erase(state);
   }
+  return remaining;
 }
 
 }  // namespace troupe

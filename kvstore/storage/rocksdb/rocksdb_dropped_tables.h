@@ -6,9 +6,11 @@
 #include <rocksdb/db.h>
 
 #include <map>
+#include <vector>
 
 #include "actor/base/mutex.h"
 #include "kvstore/storage/copy.h"
+#include "kvstore/storage/rocksdb/deleted_ranges.h"
 
 namespace troupe {
 
@@ -18,8 +20,9 @@ class DroppedTables {
 
   // Call this after the state's rows were deleted.
   void Add(StateId state);
-  // Skips the states that a view still reads, so it has to be called again, about once a second.
-  void DeleteUnread();
+  // Skips the states that a view still reads, so it has to be called again, about once a second. Returns the
+  // key ranges in which the other dropped states still have many records, because they share a table.
+  std::vector<DeletedRange> DeleteUnread();
 
  private:
   rocksdb::DB& db_;

@@ -58,12 +58,13 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, con
   // split's peak, and mostly copy rows that the next splits replace anyway.
   const bool postponed = automatic && demand.replaces_states && states_.has_small_level0();
 
-  dropped_tables_.DeleteUnread();
+  const std::vector<DeletedRange> in_shared_tables = dropped_tables_.DeleteUnread();
   // A failure of one stage must not keep the others from freeing space.
   absl::Status status = states_.SetTargetTableBytes(TargetTableBytes(state_use, reserve));
   status.Update(logs_.SetTargetTableBytes(std::max(TargetTableBytes(log_use, reserve), kMinLogTableBytes)));
   status.Update(logs_.SetAutoCompaction(automatic));
   status.Update(states_.SetAutoCompaction(automatic && !postponed));
+  if (!automatic) status.Update(DeleteFromSharedTables(in_shared_tables));
   if (!postponed && erasures_.Tick(erased_logs_.size() + dropped_states_.size())) {
     if (automatic) {
       status.Update(CompactErasedReplicas());
@@ -88,6 +89,16 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, con
     status.Update(states_.CompactInSteps(room == DiskRoom::kEnough ? step_bytes : UINT64_MAX));
   }
   if (--ticks_before_slow_ranges_ < 0) status.Update(CompactSlowRanges(automatic));
+  return status;
+}
+
+// The steps of a pass cannot do this. A drop deletes a range of each row type, so its table spans most of the store.
+// RocksDB splits a table only between rows, so this one stays too wide to be merged within the budget.
+absl::Status SpaceReclaimer::DeleteFromSharedTables(const std::vector<DeletedRange>& ranges) {
+  if (ranges.empty()) return absl::OkStatus();
+  absl::Status status;
+  for (const DeletedRange& range : ranges) status.Update(states_.SplitTablesAround(range));
+  dropped_tables_.DeleteUnread();
   return status;
 }
 

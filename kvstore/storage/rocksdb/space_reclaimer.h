@@ -17,6 +17,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "kvstore/storage/disk_space.h"
@@ -45,6 +46,7 @@ class SpaceReclaimer {
 
  private:
   absl::Status CompactErasedReplicas();
+  absl::Status DeleteFromSharedTables(const std::vector<DeletedRange>& ranges);
   absl::Status CompactSlowRanges(bool has_space);
 
   const std::function<DiskUse()> measure_logs_;

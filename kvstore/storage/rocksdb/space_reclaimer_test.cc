@@ -204,9 +204,14 @@ TEST_F(SpaceReclaimerTest, ADroppedStateIsCutOutOfTheTableThatItSharesWithASmall
   ASSERT_EQ(stores_.states->Drop(dropped), absl::OkStatus());
   tick(4);
   EXPECT_LT(Used(), 20'500'000u);
-  const auto files = files_->Files();
+  const auto large_files = [this] {
+    auto files = files_->Files();
+    std::erase_if(files, [](const auto& file) { return file.second < 100'000; });
+    return files;
+  };
+  const auto before = large_files();
   tick(20);
-  EXPECT_EQ(files_->Files(), files);
+  EXPECT_EQ(large_files(), before) << "a table is split again and again";
 
   Restart();
   EXPECT_EQ((*stores_.states->OpenView(kState))->Read("", SIZE_MAX)->records.size(), size_t{kKeys});

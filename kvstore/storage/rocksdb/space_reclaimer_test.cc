@@ -193,14 +193,13 @@ TEST_F(SpaceReclaimerTest, ADroppedStateIsCutOutOfTheTableThatItSharesWithASmall
   const auto tick = [&](int ticks) {
     for (int i = 0; i < ticks; ++i) ASSERT_EQ(reclaimer_->Tick(DiskRoom::kLow, kForLargerTables), absl::OkStatus());
   };
-  capacity_ = 44 * kMiB;
+  capacity_ = 100 * kMiB;
   const StateId small = kState + 1, dropped = kState + 2;
+  for (int i = 0; i < kKeys; ++i) Put(i);
   Apply({.writes = {{"key", "value", 1}}, .applied = At(1)}, small);
-  for (int i = 0; i < kKeys + 600; ++i) {
-    if (i % 200 == 0) tick(2);
-    Apply({.writes = {{Key(i), RandomBytes(10'000), 1}}, .applied = At(1)}, i < kKeys ? kState : dropped);
-  }
+  for (int i = 0; i < 600; ++i) Apply({.writes = {{Key(i), RandomBytes(10'000), 1}}, .applied = At(1)}, dropped);
   tick(2);
+  capacity_ = 40 * kMiB;  // too small to rewrite the first state
   ASSERT_EQ(stores_.states->Drop(dropped), absl::OkStatus());
   tick(4);
   EXPECT_LT(Used(), 20'500'000u);

@@ -1,11 +1,17 @@
-"""The connections between real nodes: which protocol each lane uses."""
+"""The connections between real nodes: which protocol each lane uses, and what happens if one is blocked."""
 
 import claims
+import grpc
 import node
+import scale_cluster
 import tls_cluster
+from delayed_links import DelayedLinks
 from lanes import await_connections, connections
 
+from troupe.cluster.v1 import cluster_pb2
 from troupe.kv.v1 import kv_pb2
+
+GREETING_OF_ACTORS_LANE = b"TROUPE\x01\x02"  # see cluster/transport/lane_socket.h
 
 
 class LinksTest(node.NodeTest):
@@ -20,6 +26,33 @@ class LinksTest(node.NodeTest):
             member.start(listen=member.address)
             self.await_copies(members[0])
             await_connections(members, only_grpc)
+
+
+class BlockedLaneTest(scale_cluster.ScaleTest):
+    def test_status_names_a_peer_whose_heartbeats_arrive_while_the_actors_lane_is_blocked(self):
+        links = DelayedLinks()
+        self.addCleanup(links.close)
+        addresses = [node.lasting_address() for _ in range(2)]
+        relays = [links.relay_to(address) for address in addresses]
+        flags = ["--peer-transport=tcp", "--shards=1", "--replicas=1", "--advertise=" + relays[0]]
+        self.start_node(*flags, listen=addresses[0])
+        flags = ["--peer-transport=tcp", "--join=" + relays[0], "--advertise=" + relays[1]]
+        n2 = self.start_node(*flags, name="n2", listen=addresses[1])
+        write = kv_pb2.SetRequest(key=b"key", value=b"value")
+        n2.kv.Set(write, timeout=node.DEADLINE)
+
+        def is_reported():
+            status = n2.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE)
+            return "node n1 is up, but node n2 cannot connect" in str(status)
+
+        links.blocked_greeting = GREETING_OF_ACTORS_LANE
+        with self.assertRaises(grpc.RpcError):
+            n2.kv.Set(write, timeout=1)
+        node.wait_until("status names the two nodes", is_reported)
+
+        links.blocked_greeting = None
+        node.wait_until("the problem has ended", lambda: not is_reported())
+        n2.kv.Set(write, timeout=node.DEADLINE)
 
 
 class PeerTransportTest(tls_cluster.TlsTest):

@@ -115,11 +115,6 @@ TABLE = [
     Row("wrong_address_advertised", [restart("n3", "--advertise=" + node.lasting_address())]),
     Row("two_wrong_addresses_advertised", [restart(n, "--advertise=" + node.lasting_address()) for n in ("n1", "n3")],
         cause="advertise|cannot reach each other", remedy=[told("advertise|network"), restart("n1 n3")]),
-    # n3 remembers the real address of n1, and so still connects the lanes that it uses first.
-    Row("wrong_addresses_advertised_after_a_stop",
-        [stop("n3"), restart("n1", "--advertise=" + node.lasting_address()),
-         start("n3", "--advertise=" + node.lasting_address())],
-        cause="advertise|cannot reach each other", remedy=[told("advertise|network"), restart("n1 n3")]),
 
     Row("two_nodes_in_one_zone", [restart("n1 n2", "--zone=a"), restart("n3", "--zone=b")],
         cause="zone a holds a quorum", alert="TroupePlacementAtRisk",

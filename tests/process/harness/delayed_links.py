@@ -14,6 +14,7 @@ MAX_READS_IN_FLIGHT = 1024
 class DelayedLinks:
     def __init__(self):
         self.round_trip = 0.0  # In seconds. A change also applies to open connections.
+        self.blocked_greeting = None  # A connection that began with these bytes ends when it next carries data.
         self._servers = []
         self._connections = set()
         self._loop = asyncio.new_event_loop()
@@ -59,7 +60,11 @@ class DelayedLinks:
             to_caller.close()
 
     async def _receive(self, reader, in_flight):
+        first = b""
         while data := await reader.read(MAX_READ_BYTES):
+            first = first or data
+            if self.blocked_greeting and first.startswith(self.blocked_greeting):
+                raise ConnectionResetError
             await in_flight.put((self._loop.time() + self.round_trip / 2, data))
         await in_flight.put(None)
 

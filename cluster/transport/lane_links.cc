@@ -120,15 +120,13 @@ std::string LaneLinks::WhyUnreached(const std::string& peer) const {
 }
 
 std::string LaneLinks::RedialIfFailed(const std::string& peer) {
-  std::string failure = WhyUnreached(peer);
-  if (failure.empty()) return failure;
   MutexLock lock(mutex_);
-  const auto link = links_.find(peer);
-  if (running_ && link != links_.end() && link->second.stream == nullptr &&
-      link->second.redial_at <= EventLoop::Now()) {
-    Dial(peer, link->second);
-  }
-  return failure;
+  const auto found = links_.find(peer);
+  if (!running_ || found == links_.end()) return "";
+  Link& link = found->second;
+  if (link.failure.empty() || (link.stream != nullptr && link.stream->phase == Phase::kOpen)) return "";
+  if (link.stream == nullptr && link.redial_at <= EventLoop::Now()) Dial(peer, link);
+  return link.failure;
 }
 
 LaneStats LaneLinks::Stats() const {

@@ -79,7 +79,7 @@ class LaneLinks {
   void Disconnect(const std::string& peer);
   LaneStats Stats() const;
   std::string WhyUnreached(const std::string& peer) const;
-  // Returns the same as WhyUnreached.
+  // If the last dial of `peer` has failed, dials again once the backoff allows it, and returns why that dial failed.
   std::string RedialIfFailed(const std::string& peer);
 
  private:

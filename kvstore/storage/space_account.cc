@@ -143,12 +143,12 @@ uint64_t SpaceAccount::ReserveForRestore(uint64_t bytes) {
 
 uint64_t SpaceAccount::EstimateWrite(const Running& work, uint64_t bytes) const {
   const uint64_t written = StoredBytes(work) + work.recent.bytes();
-  if (written >= work.claim.bytes) return bytes;
+  const uint64_t total = std::max(work.claim.bytes, work.source_bytes);
+  if (written >= total) return bytes;
   // The claim and the source count bytes after compression, so what is left of them may cover a write that looks
   // larger. Both are estimates, so a write is also expected to compress no better than the earlier ones have.
-  const uint64_t remaining = std::max(work.claim.bytes, work.source_bytes) - written;
   const auto like_earlier_writes = static_cast<uint64_t>(static_cast<double>(bytes) * work.stored_share);
-  return std::max(std::min(bytes, remaining), like_earlier_writes);
+  return std::max(std::min(bytes, total - written), like_earlier_writes);
 }
 
 Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {

@@ -267,9 +267,11 @@ void StoreHealth::LookAtLanes(Transport& transport) {
     const std::string name = routes_.NodeNameOf(MakeReplicaId(node.number, 0));
     cluster_.health().Report(
         Now(), absl::StrCat("connections to ", name),
-        {.summary = absl::StrCat("node ", name, " is up, but node ", cluster_.self().name,
-                                 " cannot connect to the address that it advertises, so some messages are lost"),
-         .remedy = absl::StrCat("check the --advertise of ", name, ", and the network and firewalls between the two"),
+        {.summary = absl::StrCat("node ", name, " is up, but node ", cluster_.self().name, " cannot connect to ", name,
+                                 "'s advertised address, so some messages are lost"),
+         .remedy = absl::StrCat("unless ", name,
+                                " is stopping, check its --advertise and its TLS settings, and the network and "
+                                "firewalls between the two nodes"),
          .details = reason,
          .own = true},
         kUntilNextLook);

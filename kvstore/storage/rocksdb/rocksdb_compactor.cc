@@ -282,10 +282,13 @@ absl::Status Compactor::CompactInSteps(uint64_t preferred_bytes) {
 }
 
 absl::Status Compactor::SplitTablesAround(const DeletedRange& range) {
-  const TableLevels levels = ListTables(db_, db_.GetLatestSequenceNumber(), {});
+  const TableLevels levels =
+      ListTables(db_, db_.GetLatestSequenceNumber(), {.split = {}, .merged = {}, .failed = damaged_tables_});
   absl::Status status;
   for (const CompactionStep& step : PlanSplitsAround(levels, range.begin, range.end, budget_() / 2)) {
-    status.Update(Run(db_, step).status());
+    const absl::Status split = Run(db_, step).status();
+    if (absl::IsDataLoss(split)) damaged_tables_.insert(step.inputs.begin(), step.inputs.end());
+    status.Update(split);
   }
   return status;
 }

@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -66,6 +68,7 @@ class Compactor {
   // At least so many bytes were live at that moment. It is kept so that an idle store is not read again and again.
   rocksdb::SequenceNumber measured_at_ = 0;
   uint64_t measured_bytes_ = 0;
+  std::set<std::string> damaged_tables_;  // SplitTablesAround would otherwise rewrite them in vain on every call
 };
 
 }  // namespace troupe

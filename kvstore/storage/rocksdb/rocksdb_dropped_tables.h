@@ -21,7 +21,7 @@ class DroppedTables {
   // Call this after the state's rows were deleted.
   void Add(StateId state);
   // Skips the states that a view still reads, so it has to be called again, about once a second. Returns the
-  // key ranges in which the other dropped states still have many records, because they share a table.
+  // key ranges of unread states whose records still take much space, as in a table that another state shares.
   std::vector<DeletedRange> DeleteUnread();
 
  private:

@@ -92,8 +92,8 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, con
   return status;
 }
 
-// The steps of a pass cannot do this. A drop deletes a range of each row type, so its table spans most of the store.
-// RocksDB splits a table only between rows, so this one stays too wide to be merged within the budget.
+// CompactInSteps cannot free these rows. The table with a drop's range deletions spans most of the store, and has no
+// rows at which RocksDB could split it, so merging that table exceeds the budget.
 absl::Status SpaceReclaimer::DeleteFromSharedTables(const std::vector<DeletedRange>& ranges) {
   if (ranges.empty()) return absl::OkStatus();
   absl::Status status;

@@ -95,11 +95,17 @@ class ReserveTest(node.NodeTest):
         n1.start(etcd_api.LISTEN, "--shards=1", f"--disk-reserve={reserve_mib}MiB", tracer=disk.enter)
         return disk, etcd_api.connect(self, n1)
 
+    def fill_until_puts_are_refused(self, disk, client, leave):
+        def is_refused():
+            disk.top_up(leave)  # the node may have freed its truncated log before it measured the disk
+            return not succeeds(client.Put, key=b"probe")
+
+        node.wait_until("puts are refused", is_refused)
+
     def test_the_number_of_keys_does_not_matter(self):
         disk, client = self.start(reserve_mib=256)
         fill(client, 104_500)
-        disk.fill(leave=250 << 20)
-        node.wait_until("puts are refused", lambda: not succeeds(client.Put, key=b"probe"))
+        self.fill_until_puts_are_refused(disk, client, leave=250 << 20)
         self.assertEqual(client.DeleteRange(**QUEUE).deleted, 104_500)
 
     def test_a_full_disk_admits_the_deletions_whose_tombstones_fit(self):
@@ -107,8 +113,7 @@ class ReserveTest(node.NodeTest):
         fill(client, 9900)
         for first in range(0, 4200, 100):
             client.Txn(success=puts(b"%04000d" % i for i in range(first, first + 100)))
-        disk.fill(leave=120 << 20)
-        node.wait_until("puts are refused", lambda: not succeeds(client.Put, key=b"probe"))
+        self.fill_until_puts_are_refused(disk, client, leave=120 << 20)
         full = "RESOURCE_EXHAUSTED", "mvcc: database space exceeded"
         etcd_api.assert_error(self, *full, client.DeleteRange, **etcd_api.ALL_KEYS)
         self.assertEqual(client.DeleteRange(**QUEUE).deleted, 9900)

@@ -46,6 +46,12 @@ class SmallDisk:
         with open(self.filler, "wb") as file:
             os.posix_fallocate(file.fileno(), 0, self.free() - leave)
 
+    def top_up(self, leave):
+        """Like fill, but frees nothing meanwhile."""
+        with open(self.filler, "ab") as file:
+            if (excess := self.free() - leave) > 0:
+                os.posix_fallocate(file.fileno(), file.tell(), excess)
+
     def make_room(self):
         os.remove(self.filler)
 

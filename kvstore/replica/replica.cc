@@ -39,6 +39,8 @@ void Replica::Started(Context& context) {
       if (!restored.ok()) return host_.disk.exit(LogDamaged(restored.status()));
       if (restored->copy.state.value() == *host_.condemned) {
         restored->damage = absl::DataLossError("its data is damaged");
+      } else if (const uint64_t replaced = host_.condemned->exchange(0); replaced != 0) {
+        replica::DropState(host_.disk, StateId(replaced), context);
       }
       Open(*std::move(restored), context);
     });

@@ -123,10 +123,12 @@ void Replica::Install(raft::Ready& ready, Context& context) {
   p.expiry.Reset(install.snapshot.next_expiry);
   p.proposals.AbandonProposed();  // the snapshot may or may not contain them
   p.truncator.Reset();
+  *host_.condemned = p.state.id().value();
   auto finish = [this, &p, context, snapshot = std::move(install.snapshot), ack = ready.ack,
                  send = std::move(ready.send_after)]() mutable {
     const StateId old = p.state.FinishInstall(snapshot);
     replica::DropState(host_.disk, old, context);
+    *host_.condemned = 0;
     if (p.gate.state_dropped()) p.state.Resume();
     p.gate.OnInstalled();
     p.checksums.SkipTo(p.state.applied_index());

@@ -156,6 +156,7 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool take
   if (!registered.ok()) return context.Fail(registered);
   on_disk_[shard] = id;
   replicas_[shard] = std::move(replica);
+  condemned_[shard] = host.condemned;
   TellWanted(shard);
   if (handing_over_) replicas_[shard].Tell(GiveUpLead{});
   if (auto early = early_messages_.extract(shard)) {
@@ -440,6 +441,10 @@ void Store::Handle(const Terminated& terminated, Context& context) {
   context.Then(provisioner_.Ask(EraseReplica{shard}, kProvisionTimeout), [this, context,
                                                                           shard](const absl::Status& erased) mutable {
     if (!erased.ok()) return;
+    // A replica that was stopped while it installed a snapshot has not dropped its previous state.
+    if (const uint64_t replaced = *condemned_.extract(shard).mapped(); replaced != 0) {
+      provisioner_.Tell(DropUnusedState{StateId(replaced)});
+    }
     on_disk_.erase(shard);
     changing_.erase(shard);
     around_.cluster.health().events().Add(

@@ -170,7 +170,8 @@ class Store : public Actor<Store> {
   ShardClocks shard_clocks_;
   uint32_t number_ = 0;  // the number of this node; 0 while it is unknown
   ClusterMap wanted_;
-  absl::btree_map<ShardId, Address<Replica>> replicas_;  // small, since each tick goes through it
+  absl::btree_map<ShardId, Address<Replica>> replicas_;                  // small, since each tick goes through it
+  std::map<ShardId, std::shared_ptr<std::atomic<uint64_t>>> condemned_;  // each replica's ReplicaHost::condemned
   const std::shared_ptr<std::atomic<size_t>> uncut_bytes_ = std::make_shared<std::atomic<size_t>>(0);
   const std::shared_ptr<PinnedLogs> pinned_logs_ = std::make_shared<PinnedLogs>();
   const std::shared_ptr<std::atomic<bool>> scales_replicated_limits_ = std::make_shared<std::atomic<bool>>(false);

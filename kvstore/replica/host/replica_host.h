@@ -146,7 +146,9 @@ struct ReplicaHost {
   std::function<void(const absl::Status&)> state_failed = [](const absl::Status&) {};
   // Called with what has become of a damaged state.
   std::function<void(ShardId, const std::string&)> healed = [](ShardId, const std::string&) {};
-  // The number of a state that turned out to be damaged, for the next incarnation of its replica.
+  // The number of a state that the replica has given up: it is damaged, dropped, or being replaced by a snapshot. 0 if
+  // there is none. The replica's actor may end before it has dropped that state, and then its next incarnation or its
+  // store does.
   std::shared_ptr<std::atomic<uint64_t>> condemned = std::make_shared<std::atomic<uint64_t>>(0);
   std::shared_ptr<ClusterClock> clock = std::make_shared<ClusterClock>();
   std::shared_ptr<ShardClock> shard_clock = std::make_shared<ShardClock>(clock);

@@ -30,6 +30,7 @@ LIBRARIES = [
 ]
 # The headers that most tests include. They are compiled once.
 PRECOMPILED = "third_party/test_headers.h"
+OTHER_SYSTEMS = ("actor/platform/macos.cc", "actor/platform/windows.cc")
 # Only catches a hang. The interleaving test alone takes over five minutes on a slow machine.
 TEST_SECONDS = 900
 
@@ -74,7 +75,7 @@ def files_of(folder, pattern):
 
 def build_and_test(folder, out):
     os.makedirs(out, exist_ok=True)
-    sources = sorted(files_of(folder, "*.cc"), key=os.path.getsize, reverse=True)
+    sources = sorted(set(files_of(folder, "*.cc")).difference(OTHER_SYSTEMS), key=os.path.getsize, reverse=True)
     # Removes the counts of former runs, and what was compiled from sources that are gone.
     present = set(map(compiled, sources))
     for path in glob.glob(os.path.join(out, "*")):

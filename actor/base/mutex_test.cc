@@ -21,8 +21,8 @@ template <typename T>
 concept HasConstantInitializer = requires {
   typename std::bool_constant<(static_cast<void>(T()), true)>;
 };
+Mutex before_main;  // GCC 12 evaluates a defaulted constructor in a concept only after its first use
 static_assert(HasConstantInitializer<Mutex> == HasConstantInitializer<std::mutex>);
-Mutex before_main;
 
 TEST(MutexTest, OneThreadAtATimeIsInside) {
   constexpr int kThreads = 4;

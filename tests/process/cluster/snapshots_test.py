@@ -68,6 +68,10 @@ class SnapshotsTest(node.NodeTest):
         except FileNotFoundError:  # a file that is not needed any more is gone in between
             return 0
 
+    def received(self):
+        """The bytes of snapshots that n3 has received since its start."""
+        return self.n3.metric('troupe_lane_bytes_total{direction="in",lane="bulk"}')
+
     def assert_whole(self):
         """Everything is there, and n3 alone has what n1 does not."""
         self.n1.kill()
@@ -78,9 +82,11 @@ class SnapshotsTest(node.NodeTest):
     def test_a_copy_is_whole_in_the_end_though_each_end_is_killed_five_times(self):
         self.lose_disk()
         part = self.megabytes * (1 << 20) // (3 * KILLS)
+        node.wait_until("there is a table to resume from", lambda: self.fetched() > part)
         for i in range(2 * KILLS):
-            before = self.fetched()
-            node.wait_until("more has come", lambda: self.fetched() > before + part / 2)
+            # The tables would not show the progress: they grow in large steps, and compactions shrink them.
+            before = self.received()
+            node.wait_until("more has come", lambda: self.received() > before + part / 2)
             target = self.n3 if i % 2 else self.n2
             print("%s is killed when n3 has %d MB" % (target.name, self.fetched() // 1000000))
             self.restart(target)

@@ -37,12 +37,14 @@ def means_of(of):
 class SoakTest(node.NodeTest):
     def setUp(self):
         super().setUp()
-        n1 = self.start_node(descriptors=DESCRIPTORS)
+        n1 = self.start_node("--shards=3", descriptors=DESCRIPTORS)
         n2 = self.start_node("--join=" + n1.address, name="n2", stderr=self.log_that_nobody_reads(),
                              descriptors=DESCRIPTORS)
         n3 = self.start_node("--join=" + n1.address, name="n3", descriptors=DESCRIPTORS)
         self.cluster = [n1, n2, n3]
         self.await_copies(n1)
+        # The good clients connect only to leaders, so a node that began to lead later would seem to leak descriptors.
+        node.wait_until("each node leads", lambda: all(each.metric("troupe_raft_leaders") for each in self.cluster))
         # What was written last stays in memory, up to a limit. So much is written first, and is no growth later.
         self.usual_memory = [0] * len(self.cluster)
         for i in range(200):

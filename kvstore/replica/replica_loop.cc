@@ -123,6 +123,7 @@ void Replica::Install(raft::Ready& ready, Context& context) {
   p.expiry.Reset(install.snapshot.next_expiry);
   p.proposals.AbandonProposed();  // the snapshot may or may not contain them
   p.truncator.Reset();
+  // The log write below must be queued in this turn. Otherwise a restart would take the intact state for damaged.
   *host_.condemned = p.state.id().value();
   auto finish = [this, &p, context, snapshot = std::move(install.snapshot), ack = ready.ack,
                  send = std::move(ready.send_after)]() mutable {

@@ -2,6 +2,7 @@
 
 import os
 import re
+import time
 
 import claims
 import grpc
@@ -38,8 +39,13 @@ class DiskReserveTest(scale_cluster.ScaleTest):
         self.troupe("status", "--wait=healthy")
         self.assertEqual(self.reserve(), 256 * MIB)
 
+        def is_refused(i):
+            # The node measures its disk once a second. A fast machine could write the whole reserve in that time.
+            time.sleep(0.02)
+            return self.refusal(b"%d" % i, os.urandom(1_000_000))
+
         # The tables on so large a disk are large too, and must still be compacted within the small reserve.
-        keys = next(i for i in range(512) if self.refusal(b"%d" % i, os.urandom(1_000_000)))
+        keys = next(i for i in range(512) if is_refused(i))
         for i in range(keys):
             self.n1.kv.Delete(kv_pb2.DeleteRequest(key=b"%d" % i), timeout=node.DEADLINE)
         node.wait_until("the space is back", lambda: self.disk.free() > 400 * MIB and not self.refusal(), deadline=60)

@@ -1,6 +1,7 @@
 """Good clients beside bad ones, by turns: the good ones notice nothing, and afterwards the nodes are as they were."""
 
 import argparse
+import contextlib
 import json
 import os
 import re
@@ -26,10 +27,19 @@ ARGUMENTS = argparse.ArgumentParser(add_help=False)
 ARGUMENTS.add_argument("--seconds", type=int, default=110)
 
 
+def descriptors_of(of):
+    """Leaves out RocksDB's live tables, whose number follows the good clients' writes. A deleted table counts."""
+    count = 0
+    for name in os.listdir("/proc/%d/fd" % of.pid):
+        with contextlib.suppress(FileNotFoundError):  # it has just been closed
+            count += not os.readlink("/proc/%d/fd/%s" % (of.pid, name)).endswith(".sst")
+    return count
+
+
 def means_of(of):
     """What the node holds: descriptors, threads, and MiB of memory."""
     status = node.read_text("/proc/%d/status" % of.pid)
-    return {"descriptors": len(os.listdir("/proc/%d/fd" % of.pid)),
+    return {"descriptors": descriptors_of(of),
             "threads": int(re.search(r"Threads:\s+(\d+)", status).group(1)),
             "MiB": int(re.search(r"VmRSS:\s+(\d+)", status).group(1)) // 1024}
 

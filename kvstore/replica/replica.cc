@@ -40,6 +40,7 @@ void Replica::Started(Context& context) {
       if (restored->copy.state.value() == *host_.condemned) {
         restored->damage = absl::DataLossError("its data is damaged");
       } else if (const uint64_t replaced = host_.condemned->exchange(0); replaced != 0) {
+        // An earlier incarnation has installed a snapshot, but ended before it dropped the previous state.
         replica::DropState(host_.disk, StateId(replaced), context);
       }
       Open(*std::move(restored), context);

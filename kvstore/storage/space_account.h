@@ -171,7 +171,7 @@ class SpaceReservation {
   // Names a state that the work writes to. The reservation shrinks as that state grows.
   void Track(StateId state);
   // Tells the present size of the state that the work copies, which may have outgrown the claim. The reservation stays
-  // as it is, because the source may be larger only by rows that await compaction.
+  // as it is, because the excess may be rows that await compaction, which are not copied.
   void SetSourceBytes(uint64_t bytes);
   // Call this before writing so many bytes, counted before compression.
   Admission Admit(uint64_t bytes) { return account_->Admit(*work_, bytes); }

@@ -113,10 +113,13 @@ const (
 	CallError_CALL_CYCLE CallError_Reason = 12
 	// FAILED_PRECONDITION: the actor's stored state cannot be decoded. It is kept as it is.
 	CallError_SUSPENDED CallError_Reason = 13
-	// ALREADY_EXISTS: the idempotency key was used for another message, or the request ID was acknowledged.
+	// ALREADY_EXISTS: the idempotency key was used for another message.
 	CallError_DUPLICATE CallError_Reason = 14
 	// FAILED_PRECONDITION: the cluster's version is too old for virtual actors.
 	CallError_UPGRADE_NEEDED CallError_Reason = 15
+	// ALREADY_EXISTS: the request ID belongs to another call, or has been acknowledged. With NOT_DELIVERED, the call may
+	// be sent under a new ID, unless an earlier attempt of the client may have been delivered.
+	CallError_REQUEST_ID_IN_USE CallError_Reason = 16
 )
 
 // Enum value maps for CallError_Reason.
@@ -138,6 +141,7 @@ var (
 		13: "SUSPENDED",
 		14: "DUPLICATE",
 		15: "UPGRADE_NEEDED",
+		16: "REQUEST_ID_IN_USE",
 	}
 	CallError_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED": 0,
@@ -156,6 +160,7 @@ var (
 		"SUSPENDED":          13,
 		"DUPLICATE":          14,
 		"UPGRADE_NEEDED":     15,
+		"REQUEST_ID_IN_USE":  16,
 	}
 )
 
@@ -702,7 +707,8 @@ func (x *LookupResponse) GetDurable() bool {
 	return false
 }
 
-// Identifies a call to a durable actor, which may be retried under the same ID for a minute.
+// Identifies a call to a durable actor, which may be retried under the same ID for a minute. After REQUEST_ID_IN_USE,
+// the client chooses a new `client`, as troupe.kv.v1.RequestId describes.
 type CallId struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 random bytes, which the client chooses once.
@@ -710,7 +716,9 @@ type CallId struct {
 	// Counts the client's calls from 1.
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The client will not send any call with a lower sequence number again.
-	FirstUnacked  uint64 `protobuf:"varint,3,opt,name=first_unacked,json=firstUnacked,proto3" json:"first_unacked,omitempty"`
+	FirstUnacked uint64 `protobuf:"varint,3,opt,name=first_unacked,json=firstUnacked,proto3" json:"first_unacked,omitempty"`
+	// Random bits from the operating system, new for each call and the same in its retries.
+	Nonce         uint64 `protobuf:"fixed64,4,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -762,6 +770,13 @@ func (x *CallId) GetSequence() uint64 {
 func (x *CallId) GetFirstUnacked() uint64 {
 	if x != nil {
 		return x.FirstUnacked
+	}
+	return 0
+}
+
+func (x *CallId) GetNonce() uint64 {
+	if x != nil {
+		return x.Nonce
 	}
 	return 0
 }
@@ -1766,11 +1781,12 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\x0eLookupResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x128\n" +
 	"\bmessages\x18\x02 \x03(\v2\x1c.troupe.actor.v1.MessageTypeR\bmessages\x12\x18\n" +
-	"\adurable\x18\x03 \x01(\bR\adurable\"a\n" +
+	"\adurable\x18\x03 \x01(\bR\adurable\"w\n" +
 	"\x06CallId\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12#\n" +
-	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"\xf9\x02\n" +
+	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\x12\x14\n" +
+	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"\xf9\x02\n" +
 	"\x04Call\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -1796,10 +1812,10 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\x04json\x18\x04 \x01(\tH\x00R\x04jsonB\t\n" +
 	"\apayload\"\x1e\n" +
 	"\bAccepted\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"\x86\x04\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\x9d\x04\n" +
 	"\tCallError\x129\n" +
 	"\x06reason\x18\x01 \x01(\x0e2!.troupe.actor.v1.CallError.ReasonR\x06reason\x12?\n" +
-	"\bdelivery\x18\x02 \x01(\x0e2#.troupe.actor.v1.CallError.DeliveryR\bdelivery\"\x9f\x02\n" +
+	"\bdelivery\x18\x02 \x01(\x0e2#.troupe.actor.v1.CallError.DeliveryR\bdelivery\"\xb6\x02\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rUNKNOWN_ACTOR\x10\x01\x12\x13\n" +
@@ -1820,7 +1836,8 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"CALL_CYCLE\x10\f\x12\r\n" +
 	"\tSUSPENDED\x10\r\x12\r\n" +
 	"\tDUPLICATE\x10\x0e\x12\x12\n" +
-	"\x0eUPGRADE_NEEDED\x10\x0f\"[\n" +
+	"\x0eUPGRADE_NEEDED\x10\x0f\x12\x15\n" +
+	"\x11REQUEST_ID_IN_USE\x10\x10\"[\n" +
 	"\bDelivery\x12\x18\n" +
 	"\x14DELIVERY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rNOT_DELIVERED\x10\x01\x12\x13\n" +

@@ -99,6 +99,12 @@ func (TxnRequest_Compare_Relation) EnumDescriptor() ([]byte, []int) {
 // Names a write, which may be sent again under the same id until it is answered, for a minute at most: shards do not
 // remember their answers for much longer. After a try that was not answered, the refusal of a later one says nothing
 // about the first.
+//
+// Copies of a client, as after a fork, share their IDs. If an ID belongs to another write, or has been acknowledged, the
+// attempt is refused with ALREADY_EXISTS and NotApplied. The client then chooses a new `client`. It sends the write
+// again under the new ID if no earlier attempt may have been applied; otherwise the outcome is unknown. In a BatchWrite
+// that is not atomic, only the writes whose outcome has the code ALREADY_EXISTS were refused. Below cluster version 16,
+// shards compare only `client` and `sequence`.
 type RequestId struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 random bytes, which the client makes once.
@@ -107,7 +113,10 @@ type RequestId struct {
 	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The client has the answers of all its writes before this one. At most 1,024 writes lie between this and `sequence`:
 	// a write beyond that is INVALID_ARGUMENT.
-	FirstUnacked  uint64 `protobuf:"varint,3,opt,name=first_unacked,json=firstUnacked,proto3" json:"first_unacked,omitempty"`
+	FirstUnacked uint64 `protobuf:"varint,3,opt,name=first_unacked,json=firstUnacked,proto3" json:"first_unacked,omitempty"`
+	// Random bits from the operating system, new for each write and the same in its retries. They tell equal writes of two
+	// copies from a retry.
+	Nonce         uint64 `protobuf:"fixed64,4,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -159,6 +168,13 @@ func (x *RequestId) GetSequence() uint64 {
 func (x *RequestId) GetFirstUnacked() uint64 {
 	if x != nil {
 		return x.FirstUnacked
+	}
+	return 0
+}
+
+func (x *RequestId) GetNonce() uint64 {
+	if x != nil {
+		return x.Nonce
 	}
 	return 0
 }
@@ -4017,11 +4033,12 @@ var File_troupe_kv_v1_kv_proto protoreflect.FileDescriptor
 
 const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x15troupe/kv/v1/kv.proto\x12\ftroupe.kv.v1\"d\n" +
+	"\x15troupe/kv/v1/kv.proto\x12\ftroupe.kv.v1\"z\n" +
 	"\tRequestId\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12#\n" +
-	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"a\n" +
+	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\x12\x14\n" +
+	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"a\n" +
 	"\tCondition\x12\x18\n" +
 	"\x06exists\x18\x01 \x01(\bH\x00R\x06exists\x12\x1a\n" +
 	"\aversion\x18\x02 \x01(\x04H\x00R\aversion\x12\x16\n" +

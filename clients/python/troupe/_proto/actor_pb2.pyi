@@ -96,6 +96,7 @@ class CallError(_message.Message):
     OVERLOADED: CallError.Reason
     REASON_FIELD_NUMBER: _ClassVar[int]
     REASON_UNSPECIFIED: CallError.Reason
+    REQUEST_ID_IN_USE: CallError.Reason
     SUSPENDED: CallError.Reason
     TIMEOUT: CallError.Reason
     TOO_LARGE: CallError.Reason
@@ -107,14 +108,16 @@ class CallError(_message.Message):
     def __init__(self, reason: _Optional[_Union[CallError.Reason, str]] = ..., delivery: _Optional[_Union[CallError.Delivery, str]] = ...) -> None: ...
 
 class CallId(_message.Message):
-    __slots__ = ["client", "first_unacked", "sequence"]
+    __slots__ = ["client", "first_unacked", "nonce", "sequence"]
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     FIRST_UNACKED_FIELD_NUMBER: _ClassVar[int]
+    NONCE_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     client: bytes
     first_unacked: int
+    nonce: int
     sequence: int
-    def __init__(self, client: _Optional[bytes] = ..., sequence: _Optional[int] = ..., first_unacked: _Optional[int] = ...) -> None: ...
+    def __init__(self, client: _Optional[bytes] = ..., sequence: _Optional[int] = ..., first_unacked: _Optional[int] = ..., nonce: _Optional[int] = ...) -> None: ...
 
 class ClientFrame(_message.Message):
     __slots__ = ["ask", "id", "tell", "timeout_ms"]

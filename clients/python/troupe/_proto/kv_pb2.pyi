@@ -327,14 +327,16 @@ class NotApplied(_message.Message):
     def __init__(self) -> None: ...
 
 class RequestId(_message.Message):
-    __slots__ = ["client", "first_unacked", "sequence"]
+    __slots__ = ["client", "first_unacked", "nonce", "sequence"]
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     FIRST_UNACKED_FIELD_NUMBER: _ClassVar[int]
+    NONCE_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     client: bytes
     first_unacked: int
+    nonce: int
     sequence: int
-    def __init__(self, client: _Optional[bytes] = ..., sequence: _Optional[int] = ..., first_unacked: _Optional[int] = ...) -> None: ...
+    def __init__(self, client: _Optional[bytes] = ..., sequence: _Optional[int] = ..., first_unacked: _Optional[int] = ..., nonce: _Optional[int] = ...) -> None: ...
 
 class Routes(_message.Message):
     __slots__ = ["epoch", "identities", "nodes", "sender", "shards"]

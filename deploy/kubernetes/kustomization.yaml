@@ -13,4 +13,4 @@ images:
   # Name a release's image here, or your build of deploy/Dockerfile. Without a registry, a name could be a stranger's.
   - name: troupe
     newName: registry.example.com/troupe
-    newTag: 0.7.0
+    newTag: 0.8.0-dev

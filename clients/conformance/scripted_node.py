@@ -7,7 +7,7 @@ import json
 import queue
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
 import grpc
@@ -44,6 +44,29 @@ def encode_status(code: grpc.StatusCode) -> bytes:
     return peer_pb2.StatusDetails(code=code.value[0], message="scripted", details=details).SerializeToString()
 
 
+@contextlib.contextmanager
+def serve_websocket(serve: Callable[[websockets.server.WebSocketServerProtocol], Awaitable[None]]) -> Iterator[int]:
+    """Runs a server in a thread of its own, and gives its port."""
+
+    async def start() -> websockets.server.WebSocketServer:
+        return await websockets.server.serve(serve, "127.0.0.1", 0, subprotocols=["troupe.v1"], close_timeout=0.1,
+                                             compression=None)
+
+    async def stop() -> None:
+        server.close()
+        await server.wait_closed()
+
+    with contextlib.ExitStack() as cleanup:
+        loop = cleanup.enter_context(contextlib.closing(asyncio.new_event_loop()))
+        server = loop.run_until_complete(start())
+        thread = threading.Thread(target=loop.run_forever, daemon=True)
+        thread.start()
+        cleanup.callback(thread.join)
+        cleanup.callback(loop.call_soon_threadsafe, loop.stop)
+        cleanup.callback(lambda: asyncio.run_coroutine_threadsafe(stop(), loop).result())
+        yield server.sockets[0].getsockname()[1]
+
+
 class ScriptedNode(grpc.GenericRpcHandler):
     """Each call gets the next list of steps, and the last list repeats. Use it as a context manager.
 
@@ -69,7 +92,10 @@ class ScriptedNode(grpc.GenericRpcHandler):
         self._ending: concurrent.futures.Future[grpc.StatusCode] = concurrent.futures.Future()
 
     def __enter__(self) -> "ScriptedNode":
-        port = self._start_grpc() if SDK.transport == "grpc" else self._start_websocket()
+        if SDK.transport == "grpc":
+            port = self._start_grpc()
+        else:
+            port = self._cleanup.enter_context(serve_websocket(self._serve_socket))
         self.address = f"127.0.0.1:{port}"
         return self
 
@@ -170,24 +196,6 @@ class ScriptedNode(grpc.GenericRpcHandler):
         if isinstance(last, Message):
             return {"id": call.id, call.WhichOneof("request"): last}
         return {"id": call.id, "error": encode_status(last or self._ending.result())}
-
-    def _start_websocket(self) -> int:
-        async def start() -> websockets.server.WebSocketServer:
-            return await websockets.server.serve(self._serve_socket, "127.0.0.1", 0, subprotocols=["troupe.v1"],
-                                                 close_timeout=0.1, compression=None)
-
-        async def stop() -> None:
-            server.close()
-            await server.wait_closed()
-
-        loop = self._cleanup.enter_context(contextlib.closing(asyncio.new_event_loop()))
-        server = loop.run_until_complete(start())
-        thread = threading.Thread(target=loop.run_forever, daemon=True)
-        thread.start()
-        self._cleanup.callback(thread.join)
-        self._cleanup.callback(loop.call_soon_threadsafe, loop.stop)
-        self._cleanup.callback(lambda: asyncio.run_coroutine_threadsafe(stop(), loop).result())
-        return server.sockets[0].getsockname()[1]
 
     async def _serve_socket(self, socket: websockets.server.WebSocketServerProtocol) -> None:
         async def answer(frame: dict[str, Any]) -> None:

@@ -1,8 +1,8 @@
-import { type Caller, type CallOptions, msUntil } from "./caller.js";
+import type { Caller, CallOptions } from "./caller.js";
 import { hasCode, TroupeError, UnknownOutcomeError } from "./errors.js";
 import { DEDUPLICATION_MS } from "./failover.js";
 import { DurableTopicService } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
-import { after, onAbort } from "./time.js";
+import { after, msUntil, onAbort } from "./time.js";
 
 interface Outgoing {
   subject?: string;

@@ -4,8 +4,11 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Caller, CallOptions } from "./caller.js";
 import { batchKey, type Condition, encodeCondition, encodeKeys, type Entry, entryOf } from "./entry.js";
 import { codeOf, ConditionFailedError, hasCode, invalid, TroupeError, UnknownOutcomeError } from "./errors.js";
+import { type Outcome, resultOf } from "./failover.js";
 import type { BatchWriteRequest_WriteSchema, BatchWriteResponse } from "./gen/troupe/kv/v1/kv_pb.js";
 import { type BatchWriteResponse_Outcome, KvService } from "./gen/troupe/kv/v1/kv_pb.js";
+import type { RequestId } from "./request-ids.js";
+import { idInUse } from "./retry-rules.js";
 import { RpcError } from "./transport.js";
 import { type Bytes, bytes, uint64 } from "./values.js";
 
@@ -22,6 +25,18 @@ export type BatchWriteResult = { ok: true; version: bigint } | { ok: false; erro
 export interface DeletePrefixOptions extends CallOptions {
   /** Allows the empty prefix, which deletes every key. */
   allKeys?: boolean;
+}
+
+type EncodedWrite = MessageInitShape<typeof BatchWriteRequest_WriteSchema>;
+
+/** One write of a batch, and what the attempts under the batch's present request ID have shown about it. */
+interface BatchMember {
+  readonly write: EncodedWrite;
+  result?: BatchWriteResult;
+  /** An attempt may have applied it. */
+  inDoubt?: boolean;
+  /** Its shard has said that the request ID is in use. */
+  idRefused?: boolean;
 }
 
 const rpc = KvService.method;
@@ -61,7 +76,7 @@ export async function batchGet(
   return results;
 }
 
-function encodeWrite(write: BatchWrite, i: number): MessageInitShape<typeof BatchWriteRequest_WriteSchema> {
+function encodeWrite(write: BatchWrite, i: number): EncodedWrite {
   const field = `writes[${i}]`;
   const target = { key: batchKey(`${field}.key`, write.key), condition: encodeCondition(write.if, `${field}.if`) };
   switch (write.op) {
@@ -79,10 +94,55 @@ function encodeWrite(write: BatchWrite, i: number): MessageInitShape<typeof Batc
   }
 }
 
-function resultOf({ code, message, version, state }: BatchWriteResponse_Outcome): BatchWriteResult {
+function decodeOutcome({ code, message, version, state }: BatchWriteResponse_Outcome): BatchWriteResult {
   if (code === 0) return { ok: true, version };
   if (!state) return { ok: false, error: new TroupeError(codeOf(code), message) };
   return { ok: false, error: new ConditionFailedError(message, state.exists ? state.version : undefined) };
+}
+
+/** Takes an attempt's outcomes. Throws an RpcError if the batch is to be retried under its ID, which shards recognize. */
+function collect(members: readonly BatchMember[], { outcomes }: BatchWriteResponse, inDoubt: boolean): void {
+  let open: RpcError | undefined;
+  for (const [i, outcome] of outcomes.entries()) {
+    const member = members[i];
+    if (!member || member.result) continue;
+    const [code, { message }] = [outcome.code === 0 ? undefined : codeOf(outcome.code), outcome];
+    const unanswered = code !== undefined && UNANSWERED.includes(code);
+    member.inDoubt ||= inDoubt || unanswered;
+    if (code === "ALREADY_EXISTS") member.idRefused = true;
+    else if (unanswered) open = new RpcError(code, message);
+    else if (code && REFUSED.includes(code)) open ??= new RpcError(code, message, RETRY_INFO);
+    else member.result = decodeOutcome(outcome);
+  }
+  // Once a shard has refused the ID, only a write that may have been applied under it needs that ID again.
+  const needsId = ({ result, inDoubt, idRefused }: BatchMember) => !result && inDoubt && !idRefused;
+  if (open && (!members.some(({ idRefused }) => idRefused) || members.some(needsId))) throw open;
+}
+
+/** Sends the writes that have no result yet. Those that get none may be sent under a new ID, if the outcome says so. */
+async function sendUndecided(
+  caller: Caller,
+  all: readonly BatchMember[],
+  requestId: RequestId,
+  options: CallOptions,
+): Promise<Outcome<unknown>> {
+  const members = all.filter(({ result }) => !result);
+  for (const member of members) member.idRefused = false;
+  const request = { writes: members.map(({ write }) => write), notAtomic: true, requestId };
+  const ended = await caller.tryCall(
+    rpc.batchWrite,
+    () => request,
+    options,
+    { kind: "write" },
+    (response, inDoubt) => collect(members, response, inDoubt),
+  );
+  if (!members.some(({ idRefused }) => idRefused)) return ended;
+  const unknown = idInUse("unknown");
+  if ("error" in ended) return unknown;
+  for (const member of members) {
+    if (member.inDoubt) member.result ??= { ok: false, error: new UnknownOutcomeError(unknown.error) };
+  }
+  return members.every(({ result }) => result) ? unknown : idInUse("refused");
 }
 
 export async function batchWrite(
@@ -92,30 +152,20 @@ export async function batchWrite(
 ): Promise<BatchWriteResult[]> {
   const list: unknown = given;
   if (!Array.isArray(list)) invalid("writes must be an array; use set or delete for one");
-  const writes = given.map(encodeWrite);
-  if (writes.length === 0) return [];
-  const results: (BatchWriteResult | undefined)[] = writes.map(() => undefined);
-  // While a shard has not decided, the whole batch is retried. The other shards recognize its request ID.
-  const collect = ({ outcomes }: BatchWriteResponse) => {
-    let open: RpcError | undefined;
-    for (const [i, outcome] of outcomes.entries()) {
-      if (results[i]) continue;
-      const [code, { message }] = [outcome.code === 0 ? undefined : codeOf(outcome.code), outcome];
-      if (code && UNANSWERED.includes(code)) open = new RpcError(code, message);
-      else if (code && REFUSED.includes(code)) open ??= new RpcError(code, message, RETRY_INFO);
-      else results[i] = resultOf(outcome);
-    }
-    if (open) throw open;
-  };
+  const members = given.map((write, i): BatchMember => ({ write: encodeWrite(write, i) }));
+  if (members.length === 0) return [];
   let error = new TroupeError("INTERNAL", "the node gave no result for this write");
   try {
-    const request = { writes, notAtomic: true };
-    await caller.write(rpc.batchWrite, (requestId) => ({ ...request, requestId }), options, undefined, collect);
+    resultOf(
+      await caller.ids.use(caller.timeoutOf(options), (requestId, timeoutMs) =>
+        sendUndecided(caller, members, requestId, { ...options, timeoutMs }),
+      ),
+    );
   } catch (thrown) {
-    if (!(thrown instanceof TroupeError) || !results.some(Boolean)) throw thrown;
+    if (!(thrown instanceof TroupeError) || !members.some(({ result }) => result)) throw thrown;
     error = thrown;
   }
-  return results.map((result) => result ?? { ok: false, error });
+  return members.map(({ result }) => result ?? { ok: false, error });
 }
 
 export async function deletePrefix(caller: Caller, given: Bytes, options: DeletePrefixOptions): Promise<number> {

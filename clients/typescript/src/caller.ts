@@ -3,13 +3,14 @@ import { fromBinary } from "@bufbuild/protobuf";
 
 import { type CallChain, currentChain } from "./call-chain.js";
 import { TroupeError } from "./errors.js";
-import { type Attempt, DEDUPLICATION_MS, Failover, type Outcome, type Policy, resultOf } from "./failover.js";
+import { type Attempt, Failover, type Outcome, type Policy, resultOf } from "./failover.js";
 import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
 import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 import { DurableTopicService } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
 import { StatePoolService } from "./gen/troupe/messaging/v1/state_pools_pb.js";
 import { type RequestId, RequestIds } from "./request-ids.js";
-import { onAbort, sleep } from "./time.js";
+import { wasRefused } from "./retry-rules.js";
+import { msUntil, onAbort, sleep } from "./time.js";
 import type { Transport } from "./transport.js";
 import { encode, type Method } from "./wire.js";
 
@@ -39,9 +40,15 @@ export interface KeyCall<T> {
   timeoutMs: number;
   /** It is also aborted when the call has ended. */
   signal: AbortSignal;
-  /** Takes an attempt's response. An RpcError from it fails the attempt. */
-  decode: (response: Uint8Array) => T;
+  /** Takes an attempt's response, like a `Check`. */
+  decode: (response: Uint8Array, inDoubt: boolean) => T;
 }
+
+/**
+ * Sees the response of each attempt. An RpcError from it fails the attempt. `inDoubt` says that another attempt has had
+ * neither a response nor a refusal, so that it may have taken effect.
+ */
+export type Check<T> = (response: T, inDoubt: boolean) => void;
 
 /** A faster way for key calls than unary calls to an endpoint. Only Node has one. */
 export interface KeyRouter {
@@ -141,7 +148,7 @@ export class Caller {
     send: (attempt: Attempt) => Promise<T>,
     failover = this.failover,
   ): Promise<T> {
-    return this.inScope(options, (timeoutMs, signal) => failover.tryAll(policy, timeoutMs, signal, send));
+    return this.inScope(options, (timeoutMs, signal) => failover.run(policy, timeoutMs, signal, send));
   }
 
   async call<I extends DescMessage, O extends DescMessage>(
@@ -150,20 +157,56 @@ export class Caller {
     options: CallOptions,
     policy: Policy = { kind: "read" },
   ): Promise<MessageShape<O>> {
-    return this.send(method, () => request, options, policy);
+    return resultOf(await this.tryCall(method, () => request, options, policy));
   }
 
-  /** Makes a call that carries a request ID, and so takes effect once. An RpcError from `check` fails the attempt. */
+  /** Makes a call that carries a request ID, and so takes effect once. */
   async write<I extends DescMessage, O extends DescMessage>(
     method: Method<I, O>,
     request: (requestId: RequestId, retry: boolean) => MessageInitShape<I>,
     options: CallOptions,
     policy: Policy = { kind: "write" },
-    check?: (response: MessageShape<O>) => void,
   ): Promise<MessageShape<O>> {
     const { signal, traceparent } = options;
-    const capped = { signal, traceparent, timeoutMs: Math.min(this.timeoutOf(options), DEDUPLICATION_MS) };
-    return this.ids.use((id) => this.send(method, (retry) => request(id, retry), capped, policy, check));
+    return resultOf(
+      await this.ids.use(this.timeoutOf(options), (id, timeoutMs) =>
+        this.tryCall(method, (retry) => request(id, retry), { signal, traceparent, timeoutMs }, policy),
+      ),
+    );
+  }
+
+  /** Like `call`, but returns the failure of its attempts. */
+  tryCall<I extends DescMessage, O extends DescMessage>(
+    method: Method<I, O>,
+    request: (retry: boolean) => MessageInitShape<I>,
+    options: CallOptions,
+    givenPolicy: Policy,
+    check?: Check<MessageShape<O>>,
+  ): Promise<Outcome<MessageShape<O>>> {
+    const { router, failover } = this;
+    const policy = policyOf(method, givenPolicy);
+    const traceparent = this.traceparentOf(options);
+    const checked = (response: MessageShape<O>, inDoubt: boolean) => {
+      check?.(response, inDoubt);
+      return response;
+    };
+    if (router?.carries(method, traceparent)) {
+      const decode = (response: Uint8Array, inDoubt: boolean) =>
+        checked(fromBinary<O>(method.output, response), inDoubt);
+      return this.inScope(options, (timeoutMs, signal) =>
+        router.run({ method, request: request(false), policy, timeoutMs, signal, decode }, failover),
+      );
+    }
+    let inDoubt = false;
+    const send = (attempt: Attempt) =>
+      unary(attempt, method, request(attempt.retry), traceparent).then(
+        (response) => checked(response, inDoubt),
+        (error: unknown) => {
+          inDoubt ||= !wasRefused(error);
+          throw error;
+        },
+      );
+    return this.inScope(options, (timeoutMs, signal) => failover.tryAll(policy, timeoutMs, signal, send));
   }
 
   close(): void {
@@ -174,50 +217,18 @@ export class Caller {
     for (const transport of this.transports) transport.close();
   }
 
-  private send<I extends DescMessage, O extends DescMessage>(
-    method: Method<I, O>,
-    request: (retry: boolean) => MessageInitShape<I>,
-    options: CallOptions,
-    givenPolicy: Policy,
-    check?: (response: MessageShape<O>) => void,
-  ): Promise<MessageShape<O>> {
-    const { router, failover } = this;
-    const policy = policyOf(method, givenPolicy);
-    const traceparent = this.traceparentOf(options);
-    const checked = (response: MessageShape<O>) => {
-      check?.(response);
-      return response;
-    };
-    if (router?.carries(method, traceparent)) {
-      const decode = (response: Uint8Array) => checked(fromBinary<O>(method.output, response));
-      return this.inScope(options, (timeoutMs, signal) =>
-        router.run({ method, request: request(false), policy, timeoutMs, signal, decode }, failover),
-      );
-    }
-    return this.run(policy, options, (attempt) =>
-      unary(attempt, method, request(attempt.retry), traceparent).then(checked),
-    );
-  }
-
   private async inScope<T>(
     options: CallOptions,
-    attempts: (timeoutMs: number, signal: AbortSignal) => Promise<Outcome<T>>,
+    attempts: (timeoutMs: number, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const scope = this.scope(options.signal);
     try {
-      return resultOf(await attempts(this.timeoutOf(options), scope.signal));
+      return await attempts(this.timeoutOf(options), scope.signal);
     } finally {
       // Without a reason, this would build a DOMException for each call.
       scope.abort(null);
     }
   }
-}
-
-/** The timeout of a further call within a deadline on the monotonic clock. */
-export function msUntil(deadline: number): number {
-  const timeoutMs = deadline - performance.now();
-  if (timeoutMs > 0) return timeoutMs;
-  throw new TroupeError("DEADLINE_EXCEEDED", "the call did not finish in time; raise timeoutMs");
 }
 
 function policyOf(method: Method<DescMessage, DescMessage>, policy: Policy): Policy {

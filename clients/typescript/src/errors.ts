@@ -30,7 +30,7 @@ const MAX_RETRY_DELAY_MS = 3_600_000;
 export type Code = (typeof CODES)[number];
 
 /** Why a call to an actor, topic or pool failed. `APPLICATION` is a handler's own error. */
-export type Reason = keyof typeof CallError_Reason;
+export type Reason = Exclude<keyof typeof CallError_Reason, "REQUEST_ID_IN_USE">;
 
 /** The base of the SDK's errors. A handler throws one to choose the code that its caller sees. */
 export class TroupeError extends Error {

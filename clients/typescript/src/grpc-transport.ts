@@ -23,6 +23,7 @@ export interface SharedStream extends TransportStream {
 }
 
 const CLUSTER_HEADER = "troupe-cluster";
+const REPLACES_HEADER = "troupe-replaces";
 // How old the contents of credential files may be: normally, and after a connection has failed.
 const REFRESH_MS = 1000;
 const REFRESH_AFTER_FAILURE_MS = 50;
@@ -186,7 +187,7 @@ export class GrpcTransport implements Transport {
     const observe = (metadata: grpc.Metadata) => {
       for (const cluster of metadata.get(CLUSTER_HEADER).map(String)) {
         onCluster?.(cluster);
-        this.cluster.observe(this.endpoint, cluster);
+        this.cluster.observe(this.endpoint, { cluster, replaces: metadata.get(REPLACES_HEADER)[0]?.toString() });
       }
     };
     call.on("metadata", observe);

@@ -3,7 +3,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { type Code, ConditionFailedError, type Reason, TroupeError } from "./errors.js";
 import { CallError_Delivery, CallError_Reason, CallErrorSchema } from "./gen/troupe/actor/v1/actor_pb.js";
 import { KeyStateSchema, NotAppliedSchema } from "./gen/troupe/kv/v1/kv_pb.js";
-import { NotSentError, type RpcError, StaleCredentialsError } from "./transport.js";
+import { NotSentError, RpcError, StaleCredentialsError } from "./transport.js";
 
 /** What a failed attempt means for its call. */
 export interface Failure {
@@ -18,18 +18,36 @@ export interface Failure {
   transient: boolean;
 }
 
+/** A user sees this only as the cause of an unknown outcome. */
+class IdInUseError extends TroupeError {
+  constructor() {
+    super("UNKNOWN", "a copy of this client, such as a restored snapshot of the process, has used the same request ID");
+  }
+}
+
+/** The request ID belongs to another write, or has been acknowledged. `WriteId` decides what follows. */
+export function idInUse(outcome: "refused" | "unknown"): Failure {
+  return { error: new IdInUseError(), outcome, transient: false };
+}
+
+export function isIdInUse(ended: Failure | { value: unknown }): ended is Failure {
+  return "error" in ended && ended.error instanceof IdInUseError;
+}
+
 const UNANSWERED: Code[] = ["UNKNOWN", "CANCELLED", "DEADLINE_EXCEEDED", "UNAVAILABLE"];
 const REFUSED: Code[] = ["UNAUTHENTICATED", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED", "UNIMPLEMENTED"];
 const TRANSIENT: Reason[] = ["HOST_UNAVAILABLE", "OVERLOADED", "CONNECTION_LOST", "TIMEOUT"];
 
 function classifyCallError({ code, message }: RpcError, encoded: Uint8Array): Failure {
   const { reason: number, delivery } = fromBinary(CallErrorSchema, encoded);
+  const outcome = delivery === CallError_Delivery.NOT_DELIVERED ? "refused" : "unknown";
+  if (number === CallError_Reason.REQUEST_ID_IN_USE) return idInUse(outcome);
   const reason = number === CallError_Reason.REASON_UNSPECIFIED ? undefined : (CallError_Reason[number] as Reason);
   const error = new TroupeError(code, message, reason);
   if (delivery === CallError_Delivery.DELIVERED) return { error, outcome: "answered", transient: false };
   return {
     error,
-    outcome: delivery === CallError_Delivery.NOT_DELIVERED ? "refused" : "unknown",
+    outcome,
     transient: reason === undefined ? UNANSWERED.includes(code) : TRANSIENT.includes(reason),
   };
 }
@@ -46,6 +64,11 @@ export function classify(failed: RpcError): Failure {
   return failed instanceof StaleCredentialsError ? { ...failure, transient: true } : failure;
 }
 
+/** Whether an attempt that has thrown this is known to have had no effect. */
+export function wasRefused(thrown: unknown): boolean {
+  return thrown instanceof RpcError && classify(thrown).outcome === "refused";
+}
+
 function classifyStatus(failed: RpcError): Failure {
   const { code, message, details } = failed;
   const callError = details.get(CallErrorSchema.typeName);
@@ -57,6 +80,8 @@ function classifyStatus(failed: RpcError): Failure {
     const error = new ConditionFailedError(message, exists ? version : undefined);
     return { error, outcome: "answered", transient: false };
   }
+
+  if (code === "ALREADY_EXISTS" && details.has(NotAppliedSchema.typeName)) return idInUse("refused");
 
   const error = new TroupeError(code, message);
   const notApplied = details.has(NotAppliedSchema.typeName) && UNANSWERED.includes(code);

@@ -1,3 +1,5 @@
+import { TroupeError } from "./errors.js";
+
 const MAX_TIMER_MS = 2 ** 31 - 1;
 const MIN_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 1000;
@@ -16,6 +18,13 @@ export interface Moment {
 
 export const now = (): Moment => ({ monotonic: performance.now(), wall: Date.now() });
 export const msSince = ({ monotonic, wall }: Moment) => Math.max(performance.now() - monotonic, Date.now() - wall);
+
+/** The timeout of a further call within a deadline on the monotonic clock. */
+export function msUntil(deadline: number): number {
+  const timeoutMs = deadline - performance.now();
+  if (timeoutMs > 0) return timeoutMs;
+  throw new TroupeError("DEADLINE_EXCEEDED", "the call did not finish in time; raise timeoutMs");
+}
 
 /** Calls `action` after `ms`, which may be Infinity, and returns a function that prevents it. */
 export function after(ms: number, action: () => void): () => void {

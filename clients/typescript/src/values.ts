@@ -1,4 +1,5 @@
 import { invalid } from "./errors.js";
+import { randomIdBytes } from "./random.js";
 
 /** A string stands for its UTF-8 encoding. */
 export type Bytes = Uint8Array | string;
@@ -66,5 +67,5 @@ export function inRange(name: string, value: number | undefined, min: number, ma
 export const hex = (value: Uint8Array) => Array.from(value, (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 export function randomId(): string {
-  return hex(crypto.getRandomValues(new Uint8Array(16)));
+  return hex(randomIdBytes());
 }

@@ -164,7 +164,7 @@ export class Connection {
     } else if (frame.next_bytes) {
       this.heardAt += Math.min(frame.next_bytes, MAX_FRAME_BYTES) / SLOWEST_BYTES_PER_MS;
     } else if (frame.cluster) {
-      const mismatch = this.cluster.observe(this.url, frame.cluster);
+      const mismatch = this.cluster.observe(this.url, { cluster: frame.cluster, replaces: frame.replaces });
       if (mismatch) this.fail(mismatch);
     } else if (frame.hello) {
       this.accepted = true;

@@ -28,6 +28,7 @@ export interface Status {
 export interface NodeFrame {
   next_bytes?: number;
   cluster?: string;
+  replaces?: string;
   hello?: object;
   id?: number;
   message?: JsonValue;

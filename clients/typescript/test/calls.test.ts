@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { fromBinary } from "@bufbuild/protobuf";
 
 import { newClient } from "../src/client.js";
+import { resultOf } from "../src/failover.js";
 import {
   CallError_Delivery as Delivery,
   CallError_Reason as Reason,
@@ -107,12 +108,13 @@ test("a handler's error is not retried, whatever its code", async () => {
 test("a write that stays pending does not push later IDs out of the window", async () => {
   const ids = new RequestIds();
   const seen = new Set<string>();
-  await ids.use(async () => {
+  await ids.use(60_000, async () => {
     for (let i = 0; i < 2000; i++) {
-      const { client, sequence, firstUnacked } = await ids.use((id) => Promise.resolve(id));
+      const { client, sequence, firstUnacked } = resultOf(await ids.use(1000, (value) => Promise.resolve({ value })));
       assert.ok(sequence - firstUnacked < 1024n);
       seen.add(`${client.join()}/${sequence.toString()}`);
     }
+    return { value: undefined };
   });
   assert.equal(seen.size, 2000);
 });

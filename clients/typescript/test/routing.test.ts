@@ -15,7 +15,7 @@ import type { RoutedNode } from "../src/routing/routed-node.js";
 import { slotOf } from "../src/routing/slot.js";
 import { bytes } from "../src/values.js";
 import { until } from "./fake-socket.js";
-import { failure, ledBy, open, SessionNode } from "./session-node.js";
+import { failure, idInUse, ledBy, open, SessionNode } from "./session-node.js";
 
 // The versions with which the nodes answer.
 const BY_ENDPOINT = 1n;
@@ -118,6 +118,37 @@ test("a stalled write that both its leader and the endpoint refuse has a known o
   await until(() => endpoint.held.length > 0);
   for (const node of [endpoint, leader]) node.release(failure(status.RESOURCE_EXHAUSTED, "full"));
   await assert.rejects(write, { name: "TroupeError", code: "RESOURCE_EXHAUSTED" });
+});
+
+test("a write whose ID is in use at its leader is sent there again", async (t) => {
+  const { leader, kv } = await startRouted(t);
+  const write = kv.set("held", "v");
+  await until(() => leader.held.length > 0);
+  leader.release(idInUse());
+  await until(() => leader.held.length > 0);
+  leader.release();
+  assert.equal(await write, BY_LEADER);
+});
+
+test("a stalled write is not sent under a new ID while its leader may apply it", async (t) => {
+  const { endpoint, leader, kv } = await startRouted(t);
+  const write = kv.set("held", "v");
+  await until(() => endpoint.held.length > 0);
+  endpoint.release(idInUse());
+  // The answer to this read comes behind the refusal.
+  await kv.get("k");
+  leader.release(failure(status.UNKNOWN, "lost"));
+  await assert.rejects(write, { name: "UnknownOutcomeError", message: /a copy of this client/ });
+  assert.equal([...endpoint.keys, ...leader.keys].filter((key) => key === "held").length, 2);
+});
+
+test("a stalled batch is not sent under a new ID while its leader may apply it", async (t) => {
+  const { endpoint, kv } = await startRouted(t);
+  const batch = kv.batchWrite([{ op: "delete", key: "held" }]);
+  await until(() => endpoint.held.length > 0);
+  endpoint.release({ case: "batchWrite", value: { outcomes: [{ code: status.ALREADY_EXISTS }] } });
+  const [result] = await batch;
+  assert.equal(result?.ok === false && result.error.name, "UnknownOutcomeError");
 });
 
 test("a blocked event loop does not blame the leader", async (t) => {

@@ -2,6 +2,7 @@ import type { TestContext } from "node:test";
 import { promisify } from "node:util";
 
 import { create, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
+import { AnySchema } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
 
 import { BatchGetResponseSchema } from "../src/gen/troupe/kv/v1/kv_pb.js";
@@ -25,6 +26,12 @@ export function ledBy(leader: number, term: bigint, ...nodes: string[]) {
 /** An encoded google.rpc.Status with a short ASCII message. */
 export function failure(code: grpc.status, message: string): Response {
   return { case: "error", value: Uint8Array.of(0x08, code, 0x12, message.length, ...Buffer.from(message)) };
+}
+
+/** ALREADY_EXISTS with NotApplied. */
+export function idInUse(): Response {
+  const detail = encode(AnySchema, { typeUrl: "type.googleapis.com/troupe.kv.v1.NotApplied" });
+  return { case: "error", value: Uint8Array.of(0x08, grpc.status.ALREADY_EXISTS, 0x1a, detail.length, ...detail) };
 }
 
 export function open(t: TestContext, options: ConnectOptions) {
@@ -105,7 +112,9 @@ export class SessionNode {
         : { case: "set", value: { version: this.version } };
     const answer = (response = this.response ?? usual) =>
       void stream.write(encode(SessionResponseSchema, { answers: [{ id, response }], routes: this.routes }));
-    const key = request.case === "get" || request.case === "set" ? text(request.value.key) : "";
+    const target = request.case === "get" || request.case === "set" ? request.value : undefined;
+    const { key: encoded } = (request.case === "batchWrite" ? request.value.writes[0] : target) ?? {};
+    const key = encoded ? text(encoded) : "";
     if (key) this.keys.push(key);
     if (key.startsWith("held")) this.held.push({ stream, answer });
     else if (request.case) answer();

@@ -1,6 +1,6 @@
 import type { KeyCall } from "../caller.js";
 import { type Attempt, type Failover, finalStretchMs, type Outcome } from "../failover.js";
-import { classify, type Failure } from "../retry-rules.js";
+import { classify, type Failure, idInUse, isIdInUse, wasRefused } from "../retry-rules.js";
 import { after, msSince, now } from "../time.js";
 import { NotSentError, RpcError } from "../transport.js";
 import { Silence } from "../watchdog.js";
@@ -20,6 +20,8 @@ function isAnswer<T>(outcome: Outcome<T>): outcome is { value: T } | (Failure & 
 export class RoutedCall<T> {
   private readonly startedAt = now();
   private needsOwnStream = false;
+  /** The attempts that have had neither a response nor a refusal. */
+  private attemptsInDoubt = 0;
 
   constructor(
     private readonly call: KeyCall<T>,
@@ -55,8 +57,9 @@ export class RoutedCall<T> {
     if (isAnswer(fastest)) return fastest;
     const [atLeader, atEndpoints] = await Promise.all([first, second]);
     if (isAnswer(atLeader)) return atLeader;
-    if (isAnswer(atEndpoints) || atLeader.outcome !== "unknown") return atEndpoints;
-    return { ...atEndpoints, outcome: "unknown" };
+    if (isAnswer(atEndpoints)) return atEndpoints;
+    const outcome = atLeader.outcome === "unknown" || atEndpoints.outcome === "unknown" ? "unknown" : "refused";
+    return isIdInUse(atLeader) ? idInUse(outcome) : { ...atEndpoints, outcome };
   }
 
   private get leftMs(): number {
@@ -82,13 +85,17 @@ export class RoutedCall<T> {
   private async send(node: RoutedNode, timeoutMs: number, signal: AbortSignal): Promise<T> {
     const { method, decode } = this.call;
     const options = { timeoutMs, signal };
+    let response: Uint8Array;
+    this.attemptsInDoubt++;
     try {
-      if (this.needsOwnStream) return decode(await node.transport.unary(method, this.request, options));
-      return decode(await node.call(method, this.request, options));
+      if (this.needsOwnStream) response = await node.transport.unary(method, this.request, options);
+      else response = await node.call(method, this.request, options);
     } catch (error) {
+      if (wasRefused(error)) this.attemptsInDoubt--;
       this.needsOwnStream ||= error instanceof BlockedError;
       throw error;
     }
+    return decode(response, --this.attemptsInDoubt > 0);
   }
 
   /** Gives the attempt's outcome, or undefined once the endpoints should be tried too. */

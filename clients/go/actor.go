@@ -72,15 +72,7 @@ func (c *Client) callActor(ctx context.Context, actor, method string, arg any, o
 	for _, option := range options {
 		option.apply(call)
 	}
-	policy := atMostOnce
-	if virtual := strings.Contains(actor, ":"); virtual && call.IdempotencyKey != "" {
-		policy = atLeastOnce // A key outlasts a request ID.
-	} else if virtual {
-		id := c.ids.take()
-		defer id.release()
-		call.RequestId, policy = id.forActor(), exactlyOnce
-	}
-	err := c.retry(ctx, policy, func(ctx context.Context, n *node) error {
+	attempt := func(ctx context.Context, n *node) error {
 		err := send(ctx, actorv1.NewActorServiceClient(n.conn), call)
 		if err == nil {
 			return nil
@@ -90,9 +82,23 @@ func (c *Client) callActor(ctx context.Context, actor, method string, arg any, o
 		if call.Retry && failure.Reason == actorv1.CallError_CONNECTION_LOST.String() {
 			failure.transient = false
 		}
-		call.Retry = call.Retry || (policy == exactlyOnce && failure.progress == unanswered)
+		call.Retry = call.Retry || (call.RequestId != nil && failure.progress == unanswered)
 		return failure
-	})
+	}
+	var err error
+	switch virtual := strings.Contains(actor, ":"); {
+	case !virtual:
+		err = c.retry(ctx, atMostOnce, attempt)
+	case call.IdempotencyKey != "":
+		err = c.retry(ctx, atLeastOnce, attempt) // A key outlasts a request ID.
+	default:
+		ctx, cancel := context.WithDeadline(ctx, exactlyOnce.limit(c.deadline(ctx)))
+		defer cancel()
+		err = c.withRequestID(func(id requestID) error {
+			call.RequestId = id.forActor()
+			return c.retryAfter(ctx, nil, &c.preferred, exactlyOnce, attempt)
+		})
+	}
 	if e := (*Error)(nil); errors.As(err, &e) {
 		e.fromHandler = e.Reason == actorv1.CallError_APPLICATION.String()
 	}

@@ -159,9 +159,9 @@ func jsonOf(payload *actorv1.StoredPayload) json.RawMessage {
 // Delete removes the actor's state, reminders, inbox and dead letters, and reports whether it had any. It ends the
 // context of a running handler, whose turn is not committed. A later message meets a fresh actor.
 func (a ActorRef) Delete(ctx context.Context) (bool, error) {
-	id := a.client.ids.take()
-	defer id.release()
-	response, err := unary(ctx, a.client, exactlyOnce, newVirtualStub, virtualStub.DeleteActor,
-		&actorv1.DeleteActorRequest{Actor: a.name, RequestId: id.forActor()})
+	response, err := unaryWrite(ctx, a.client, newVirtualStub, virtualStub.DeleteActor,
+		func(id requestID) *actorv1.DeleteActorRequest {
+			return &actorv1.DeleteActorRequest{Actor: a.name, RequestId: id.forActor()}
+		})
 	return response.GetDeleted(), explainMissingRPC(err, "deleting an actor")
 }

@@ -18,8 +18,11 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
-// Client is safe for concurrent use. Share one, because it batches concurrent calls.
-type Client struct {
+// Client is safe for concurrent use. Share one, because it batches concurrent calls. A copy of the struct is the same
+// client.
+type Client struct{ *clientState }
+
+type clientState struct {
 	nodes     []*node
 	preferred atomic.Int32
 	spare     spareNode
@@ -44,13 +47,13 @@ func New(config Config) (*Client, error) {
 	if err := config.complete(); err != nil {
 		return nil, err
 	}
-	c := &Client{
+	c := &Client{&clientState{
 		timeout: config.Timeout,
 		name:    config.Name,
 		logger:  config.Logger,
 		cluster: newClusterBinding(config.Endpoints, config.Logger),
 		kvSlots: make(chan struct{}, maxUnacked),
-	}
+	}}
 	c.publisher.client = c
 	c.appender.topics = map[string]*topicAppends{}
 	c.lifetime, c.end = context.WithCancelCause(context.Background())

@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -9,22 +10,33 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-const clusterHeader = "troupe-cluster"
+const (
+	clusterHeader  = "troupe-cluster"
+	replacesHeader = "troupe-replaces"
+)
+
+// clusterIdentity is what a node says about its cluster.
+type clusterIdentity struct {
+	id string
+	// The cluster from which a finished restore or a recovery has made this one, or empty. It appears under the same
+	// id when the restore finishes.
+	replaces string
+}
 
 // clusterBinding keeps a client with the first cluster that answers, until every endpoint has answered as one other
-// cluster. docs/guides/sdks.md has this rule, which all SDKs share.
+// cluster that replaces it. docs/guides/sdks.md has this rule, which all SDKs share.
 type clusterBinding struct {
 	logger *slog.Logger
 
 	mutex   sync.Mutex
 	id      string
-	answers map[string]string // The last of each endpoint, or empty.
+	answers map[string]clusterIdentity // The last of each endpoint, or empty.
 }
 
 func newClusterBinding(endpoints []string, logger *slog.Logger) *clusterBinding {
-	b := &clusterBinding{logger: logger, answers: map[string]string{}}
+	b := &clusterBinding{logger: logger, answers: map[string]clusterIdentity{}}
 	for _, endpoint := range endpoints {
-		b.answers[endpoint] = ""
+		b.answers[endpoint] = clusterIdentity{}
 	}
 	return b
 }
@@ -43,37 +55,41 @@ func (b *clusterBinding) attach(ctx context.Context) context.Context {
 func (b *clusterBinding) isForeign(endpoint string) bool {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	return b.answers[endpoint] != "" && b.answers[endpoint] != b.id
+	return b.answers[endpoint].id != "" && b.answers[endpoint].id != b.id
 }
 
 // observe takes the headers or trailers of a response. Only those of endpoints count.
 func (b *clusterBinding) observe(address string, response metadata.MD) {
 	for _, cluster := range response[clusterHeader] {
-		if own, notice := b.record(address, cluster); notice != "" {
+		if own, notice := b.record(address, clusterIdentity{cluster, cmp.Or(response[replacesHeader]...)}); notice != "" {
 			b.logger.Warn(notice, "endpoint", address, "cluster", own, "other_cluster", cluster)
 		}
 	}
 }
 
 // record returns the client's cluster until now, and what to log.
-func (b *clusterBinding) record(address, cluster string) (own, notice string) {
+func (b *clusterBinding) record(address string, latest clusterIdentity) (own, notice string) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	if last, isEndpoint := b.answers[address]; !isEndpoint || last == cluster {
+	if last, isEndpoint := b.answers[address]; !isEndpoint || last == latest {
 		return b.id, ""
 	}
-	b.answers[address] = cluster
-	if b.id == "" || b.id == cluster {
-		b.id = cluster
+	b.answers[address] = latest
+	if b.id == "" || b.id == latest.id {
+		b.id = latest.id
 		return b.id, ""
 	}
 	for _, answer := range b.answers {
-		if answer != cluster {
+		if answer != latest {
 			return b.id, "troupe: an endpoint belongs to another cluster"
 		}
 	}
-	own, b.id = b.id, cluster
-	return own, "troupe: every endpoint now belongs to another cluster, so this client has left its own"
+	if latest.replaces != b.id {
+		return b.id, "troupe: every endpoint belongs to another cluster, which does not replace this client's; " +
+			"restart the client if it should use that cluster"
+	}
+	own, b.id = b.id, latest.id
+	return own, "troupe: every endpoint now belongs to another cluster, which replaces this client's, so the client has moved"
 }
 
 // boundStream tells the binding which cluster has answered or refused a stream.

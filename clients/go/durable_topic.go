@@ -39,10 +39,10 @@ func (t DurableTopic) Create(ctx context.Context, maxMessages uint64) (bool, err
 
 // Delete reports whether the topic existed.
 func (t DurableTopic) Delete(ctx context.Context) (bool, error) {
-	id := t.client.ids.take()
-	defer id.release()
-	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.DeleteTopic,
-		&messagingv1.DeleteTopicRequest{Topic: t.name, RequestId: id.forActor()})
+	response, err := unaryWrite(ctx, t.client, newTopicStub, topicStub.DeleteTopic,
+		func(id requestID) *messagingv1.DeleteTopicRequest {
+			return &messagingv1.DeleteTopicRequest{Topic: t.name, RequestId: id.forActor()}
+		})
 	return response.GetDeleted(), err
 }
 
@@ -116,12 +116,13 @@ func storedMessages(records []Record) []*messagingv1.StoredMessage {
 	return messages
 }
 
-// sendAppend completes a request that has only messages, and retries it under one request ID.
+// sendAppend completes a request that has only messages, and sends it so that it takes effect once.
 func (t DurableTopic) sendAppend(ctx context.Context, request *messagingv1.AppendRequest) (uint64, error) {
-	id := t.client.ids.take()
-	defer id.release()
-	request.Topic, request.RequestId = t.name, id.forActor()
-	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.Append, request)
+	response, err := unaryWrite(ctx, t.client, newTopicStub, topicStub.Append,
+		func(id requestID) *messagingv1.AppendRequest {
+			request.Topic, request.RequestId = t.name, id.forActor()
+			return request
+		})
 	return response.GetSequence(), err
 }
 
@@ -189,17 +190,18 @@ func (t DurableTopic) Rewind(ctx context.Context, consumer string, next uint64) 
 
 func (t DurableTopic) moveCursor(ctx context.Context,
 	request *messagingv1.CommitCursorRequest) (*messagingv1.CommitCursorResponse, error) {
-	id := t.client.ids.take()
-	defer id.release()
-	request.Topic, request.RequestId = t.name, id.forActor()
-	return unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.CommitCursor, request)
+	return unaryWrite(ctx, t.client, newTopicStub, topicStub.CommitCursor,
+		func(id requestID) *messagingv1.CommitCursorRequest {
+			request.Topic, request.RequestId = t.name, id.forActor()
+			return request
+		})
 }
 
 // DeleteConsumer reports whether the consumer existed.
 func (t DurableTopic) DeleteConsumer(ctx context.Context, consumer string) (bool, error) {
-	id := t.client.ids.take()
-	defer id.release()
-	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.DeleteConsumer,
-		&messagingv1.DeleteConsumerRequest{Topic: t.name, Consumer: consumer, RequestId: id.forActor()})
+	response, err := unaryWrite(ctx, t.client, newTopicStub, topicStub.DeleteConsumer,
+		func(id requestID) *messagingv1.DeleteConsumerRequest {
+			return &messagingv1.DeleteConsumerRequest{Topic: t.name, Consumer: consumer, RequestId: id.forActor()}
+		})
 	return response.GetDeleted(), err
 }

@@ -64,6 +64,8 @@ type Error struct {
 	transient   bool
 	retryAfter  time.Duration
 	fromHandler bool
+	// A node has refused the request ID. requestID.checkRefusal handles that, so no caller gets such an error.
+	idInUse bool
 }
 
 // KeyState describes a key. Value is empty if it has more than 1,024 bytes.
@@ -183,6 +185,10 @@ func classify(err error) *Error {
 		e.progress, e.transient = unanswered, true
 	case codes.Internal:
 		e.progress = unanswered
+	case codes.AlreadyExists:
+		if notApplied && call == nil {
+			e.progress, e.idInUse = refused, true
+		}
 	}
 	if notApplied && e.progress == unanswered {
 		e.progress = refused
@@ -195,7 +201,7 @@ func classify(err error) *Error {
 
 func (e *Error) applyCallError(call *actorv1.CallError) {
 	if call.Reason != actorv1.CallError_REASON_UNSPECIFIED {
-		e.Reason = call.Reason.String()
+		e.Reason, e.idInUse = call.Reason.String(), call.Reason == actorv1.CallError_REQUEST_ID_IN_USE
 		e.transient = call.Reason == actorv1.CallError_HOST_UNAVAILABLE || call.Reason == actorv1.CallError_OVERLOADED ||
 			call.Reason == actorv1.CallError_CONNECTION_LOST || call.Reason == actorv1.CallError_TIMEOUT
 	}

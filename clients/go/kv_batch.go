@@ -144,16 +144,24 @@ func (c *Client) BatchWrite(ctx context.Context, writes ...Write) ([]WriteResult
 	if len(writes) == 0 {
 		return nil, nil
 	}
-	request := &kvv1.BatchWriteRequest{NotAtomic: true}
 	for i, write := range writes {
 		if err := write.check(i); err != nil {
 			return nil, err
 		}
-		request.Writes = append(request.Writes, write.wire)
 	}
+	request := &kvv1.BatchWriteRequest{NotAtomic: true}
 	call := &kvCall{Request: &kvv1.SessionRequest_Call_BatchWrite{BatchWrite: request}}
-	batch := batchResults{make([]WriteResult, len(writes)), make([]bool, len(writes))}
-	_, err := c.callCheckedKV(ctx, string(request.Writes[0].GetKey()), call, &request.RequestId, batch.collect)
+	batch := &batchResults{results: make([]WriteResult, len(writes)), decided: make([]bool, len(writes))}
+	// Under a new ID, a shard would apply a decided write again, so those are left out.
+	setID := func(id *kvv1.RequestId) {
+		request.RequestId, request.Writes, batch.sent = id, nil, nil
+		for i, write := range writes {
+			if !batch.decided[i] {
+				request.Writes, batch.sent = append(request.Writes, write.wire), append(batch.sent, i)
+			}
+		}
+	}
+	_, err := c.callCheckedKV(ctx, string(writes[0].wire.GetKey()), call, setID, batch.collect)
 	if err != nil && !slices.Contains(batch.decided, true) {
 		return nil, err
 	}
@@ -169,17 +177,22 @@ func (c *Client) BatchWrite(ctx context.Context, writes ...Write) ([]WriteResult
 type batchResults struct {
 	results []WriteResult
 	decided []bool
+	// The indexes of the writes in the current request.
+	sent []int
 }
 
 // collect fails while a shard has not decided, so that the batch is retried. The other shards recognize its request ID.
-func (b batchResults) collect(answer *kvAnswer) (open error) {
+// Once only writes remain for which that ID was refused, it fails with the refusal.
+func (b *batchResults) collect(answer *kvAnswer) error {
 	outcomes := answer.GetBatchWrite().GetOutcomes()
-	if len(outcomes) != len(b.results) {
-		failure := newError(codes.Internal, "the node gave %d results for %d writes", len(outcomes), len(b.results))
+	if len(outcomes) != len(b.sent) {
+		failure := newError(codes.Internal, "the node gave %d results for %d writes", len(outcomes), len(b.sent))
 		failure.OutcomeUnknown = true
 		return failure
 	}
-	for i, outcome := range outcomes {
+	var open, refusal error
+	for position, outcome := range outcomes {
+		i := b.sent[position]
 		if b.decided[i] {
 			continue
 		}
@@ -193,6 +206,9 @@ func (b batchResults) collect(answer *kvAnswer) (open error) {
 		case codes.DeadlineExceeded, codes.Unknown, codes.Canceled:
 			failure.progress, failure.transient = unanswered, true
 			open = failure
+		case codes.AlreadyExists:
+			failure.progress, failure.idInUse = refused, true
+			refusal = failure
 		default:
 			failure.OutcomeUnknown = failure.Code == codes.Internal
 			if state := outcome.State; state != nil {
@@ -201,7 +217,7 @@ func (b batchResults) collect(answer *kvAnswer) (open error) {
 			b.results[i].Err, b.decided[i] = failure, true
 		}
 	}
-	return open
+	return cmp.Or(open, refusal)
 }
 
 // DeletePrefix removes the keys with a prefix, which must not be empty, and returns their number. It is not atomic, and

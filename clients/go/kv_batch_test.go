@@ -2,6 +2,7 @@ package troupe
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -111,5 +112,53 @@ func TestEmptyOrInvalidBatchMakesNoCall(t *testing.T) {
 		if !errors.Is(err, ErrInvalidArgument) || !strings.Contains(err.Error(), "writes[1]") {
 			t.Error(err)
 		}
+	}
+}
+
+// batchWithRefusals writes the keys a, b and c. Each attempt has a code for each write that it must contain.
+func batchWithRefusals(t *testing.T, attempts ...map[string]codes.Code) (results []WriteResult, clientIDs int) {
+	clients := make(chan string, len(attempts))
+	c := clientOf(t, fakeKV(t, func(call *kvCall) (*kvAnswer, error) {
+		request, response := call.GetBatchWrite(), &kvv1.BatchWriteResponse{}
+		if len(clients) == len(attempts) || len(request.Writes) != len(attempts[len(clients)]) {
+			t.Error("unexpected attempt:", request)
+			return errorAnswer(status.New(codes.PermissionDenied, "unexpected"))
+		}
+		for _, write := range request.Writes {
+			code, expected := attempts[len(clients)][string(write.Key)]
+			if !expected {
+				t.Errorf("%s was sent again", write.Key)
+			}
+			response.Outcomes = append(response.Outcomes,
+				&kvv1.BatchWriteResponse_Outcome{Code: int32(code), Version: uint64(write.Key[0])})
+		}
+		clients <- string(request.RequestId.Client)
+		return &kvAnswer{Response: &kvv1.SessionResponse_Answer_BatchWrite{BatchWrite: response}}, nil
+	}))
+	results = must(c.BatchWrite(t.Context(), WriteSet("a", nil), WriteSet("b", nil), WriteSet("c", nil)))
+	different := map[string]bool{}
+	for range attempts {
+		different[next(t, clients)] = true
+	}
+	return results, len(different)
+}
+
+func TestOnlyTheRefusedWritesOfABatchAreSentAgain(t *testing.T) {
+	got, clientIDs := batchWithRefusals(t,
+		map[string]codes.Code{"a": codes.Unavailable, "b": codes.AlreadyExists, "c": codes.AlreadyExists},
+		map[string]codes.Code{"a": codes.OK, "b": codes.AlreadyExists, "c": codes.AlreadyExists},
+		map[string]codes.Code{"b": codes.OK, "c": codes.AlreadyExists},
+		map[string]codes.Code{"c": codes.OK})
+	if want := []WriteResult{{Version: 'a'}, {Version: 'b'}, {Version: 'c'}}; !slices.Equal(got, want) || clientIDs != 3 {
+		t.Fatal(got, clientIDs)
+	}
+}
+
+func TestRefusedWriteOfABatchThatWasInDoubtHasAnUnknownOutcome(t *testing.T) {
+	got, _ := batchWithRefusals(t,
+		map[string]codes.Code{"a": codes.OK, "b": codes.Unknown, "c": codes.Unknown},
+		map[string]codes.Code{"a": codes.AlreadyExists, "b": codes.AlreadyExists, "c": codes.OK})
+	if got[0] != (WriteResult{Version: 'a'}) || !isUnknownAndNoRefusal(got[1].Err) || got[2] != (WriteResult{Version: 'c'}) {
+		t.Fatal(got)
 	}
 }

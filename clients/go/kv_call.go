@@ -15,25 +15,37 @@ const leaderPatience = 500 * time.Millisecond
 // callKV tries the leader of the key's shard once, and then the endpoints. For a write, id points to the request's
 // RequestId field.
 func (c *Client) callKV(ctx context.Context, key string, call *kvCall, id **kvv1.RequestId) (*kvAnswer, error) {
-	return c.callCheckedKV(ctx, key, call, id, func(*kvAnswer) error { return nil })
+	var setID func(*kvv1.RequestId)
+	if id != nil {
+		setID = func(taken *kvv1.RequestId) { *id = taken }
+	}
+	return c.callCheckedKV(ctx, key, call, setID, func(*kvAnswer) error { return nil })
 }
 
-// callCheckedKV is callKV where an error that check finds in an answer fails that attempt.
-func (c *Client) callCheckedKV(ctx context.Context, key string, call *kvCall, id **kvv1.RequestId,
-	check func(*kvAnswer) error) (*kvAnswer, error) {
+// callCheckedKV is callKV where an error that check finds in an answer fails that attempt. For a write, setID prepares
+// the call for its attempts under an ID.
+func (c *Client) callCheckedKV(ctx context.Context, key string, call *kvCall, setID func(*kvv1.RequestId),
+	check func(*kvAnswer) error) (answer *kvAnswer, err error) {
 	deadline := c.deadline(ctx)
 	if err := c.takeKVSlot(ctx, deadline); err != nil {
 		return nil, err
 	}
 	defer func() { <-c.kvSlots }()
-	policy := readOnly
-	if id != nil {
-		taken := c.ids.take()
-		defer taken.release()
-		*id, policy = taken.forKV(), exactlyOnce
+	if setID == nil {
+		return c.routeKV(ctx, deadline, readOnly, key, call, check)
 	}
-	deadline = policy.limit(deadline)
+	deadline = exactlyOnce.limit(deadline)
+	err = c.withRequestID(func(id requestID) (err error) {
+		setID(id.forKV())
+		answer, err = c.routeKV(ctx, deadline, exactlyOnce, key, call, check)
+		return err
+	})
+	return answer, err
+}
 
+// routeKV makes all attempts of a read, or those of a write under one ID.
+func (c *Client) routeKV(ctx context.Context, deadline time.Time, policy retryPolicy, key string, call *kvCall,
+	check func(*kvAnswer) error) (*kvAnswer, error) {
 	var failure *Error
 	leader, remaining := c.router.leader(key), time.Until(deadline)
 	if leader != nil && remaining > 0 && ctx.Err() == nil && !sampled(ctx) {
@@ -53,7 +65,7 @@ func (c *Client) callCheckedKV(ctx context.Context, key string, call *kvCall, id
 		if err == nil {
 			return answer, nil
 		}
-		if failure = classify(err); failure.progress == answered {
+		if failure = classify(err); failure.progress == answered || failure.idInUse {
 			return nil, failure
 		}
 		if !responded && ctx.Err() == nil && failure.Code != codes.ResourceExhausted &&

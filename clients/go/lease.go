@@ -26,9 +26,9 @@ type Lease struct {
 	client *Client
 	held   *tenure
 	// For each lock that is held or awaited, a channel that is closed when that is over.
-	places sync.Map
+	places *sync.Map
 	// The acquisitions that could not leave their queues.
-	orphans orphanSet
+	orphans *orphanSet
 }
 
 // Grant creates a lease with a TTL of 1 s to 30 days. ctx applies only to this call.
@@ -36,14 +36,16 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 	ctx, cancel := context.WithDeadline(ctx, c.deadline(ctx))
 	defer cancel()
 	for {
-		id, sent := c.ids.take(), time.Now()
-		response, err := unary(ctx, c, exactlyOnce, kvv1.NewLeaseServiceClient, kvv1.LeaseServiceClient.Grant,
-			&kvv1.GrantLeaseRequest{TtlMs: millis(ttl), RequestId: id.forKV()})
-		id.release()
+		sent := time.Now()
+		response, err := unaryWrite(ctx, c, kvv1.NewLeaseServiceClient, kvv1.LeaseServiceClient.Grant,
+			func(id requestID) *kvv1.GrantLeaseRequest {
+				return &kvv1.GrantLeaseRequest{TtlMs: millis(ttl), RequestId: id.forKV()}
+			})
 		if err != nil {
 			return nil, err
 		}
-		l, granted := &Lease{ID: LeaseID(response.Lease), client: c}, fromMillis(response.TtlMs)
+		l := &Lease{ID: LeaseID(response.Lease), client: c, places: &sync.Map{}, orphans: &orphanSet{}}
+		granted := fromMillis(response.TtlMs)
 		// A grant that was slow, or was retried, may have used up its TTL, or even have expired.
 		for err == nil && time.Since(sent) > granted/2 {
 			sent, err = l.sendRenewal(ctx)

@@ -19,8 +19,10 @@ const (
 const placeInUse = "; the lease has a place in the lock's queue already, from another user of the lease or from an " +
 	"attempt whose answer was lost; revoke the lease if nobody else uses it"
 
+const placeInDoubt = "; the lease may have a place in the lock's queue until it is revoked"
+
 // acquisition is one stay of a lease in a lock's queue. All its polls have one request ID, by which a node tells its
-// entry from that of another client with the same lease.
+// entry from that of another client with the same lease. If a node refuses that ID, the token takes over this role.
 type acquisition struct {
 	lease *Lease
 	name  string
@@ -29,7 +31,9 @@ type acquisition struct {
 	id *requestID
 	// That of its own entry, once a node has reported one.
 	token uint64
-	// A poll that failed may have joined the queue.
+	// A poll under this ID has been answered, so no delayed one can join the queue again.
+	idAnswered bool
+	// No poll under this ID has been answered, and one that failed may have joined the queue, or may still do so.
 	mayHaveJoined bool
 	// An orphan's next attempt to leave, if one is scheduled.
 	retry *time.Timer
@@ -70,7 +74,7 @@ func (s *orphanSet) take(name string) *acquisition {
 func (a *acquisition) releaseID() {
 	if a.id != nil {
 		a.id.release()
-		a.id = nil
+		a.id, a.idAnswered, a.mayHaveJoined = nil, false, false
 	}
 }
 
@@ -113,34 +117,56 @@ func (a *acquisition) run(ctx context.Context, wait time.Duration) (*Lock, error
 
 // poll joins the queue if need be. If the lease's entry turns out to be another client's, the token is 0 afterwards.
 func (a *acquisition) poll(ctx context.Context, wait time.Duration) (*kvv1.AcquireLockResponse, error) {
-	c := a.lease.client
-	if a.id == nil {
-		id := c.ids.take()
-		a.id = &id
-	}
 	if a.token == 0 {
 		wait = 0 // The entry that it would wait with may not be its own.
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait+c.timeout)
+	ctx, cancel := context.WithTimeout(ctx, wait+a.lease.client.timeout)
 	defer cancel()
-	response, err := unary(ctx, c, atLeastOnce, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Acquire,
-		&kvv1.AcquireLockRequest{
-			Name: []byte(a.name), Lease: uint64(a.lease.ID), Value: a.value, WaitMs: millis32(wait),
-			RequestId: a.id.forKV(),
-		})
+	response, err := a.sendPoll(ctx, wait)
 	if err != nil {
-		failure := *classify(err)
-		a.mayHaveJoined = a.mayHaveJoined || failure.OutcomeUnknown || isOutageOrOverload(err)
-		failure.OutcomeUnknown = false // Leaving undoes it.
-		return nil, &failure
+		return nil, err
 	}
-	// A shard that has forgotten the ID reports the acquisition's own entry as an earlier one, but the token tells.
+	a.idAnswered, a.mayHaveJoined = true, false
+	// Under a new or forgotten ID, a shard reports the acquisition's own entry as an earlier one, but the token tells.
 	if token := response.Entry.GetToken(); !response.JoinedEarlier || token == a.token {
 		a.token = token
 	} else {
 		a.forget()
 	}
 	return response, nil
+}
+
+// sendPoll keeps the request ID for later polls, unless a node refuses it.
+func (a *acquisition) sendPoll(ctx context.Context, wait time.Duration) (*kvv1.AcquireLockResponse, error) {
+	for c := a.lease.client; ; {
+		if a.id == nil {
+			id := c.ids.take()
+			a.id = &id
+		}
+		response, err := unary(ctx, c, atLeastOnce, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Acquire,
+			&kvv1.AcquireLockRequest{
+				Name: []byte(a.name), Lease: uint64(a.lease.ID), Value: a.value, WaitMs: millis32(wait),
+				RequestId: a.id.forKV(),
+			})
+		if err == nil {
+			return response, nil
+		}
+		failure := *classify(err)
+		a.mayHaveJoined = !a.idAnswered && (a.mayHaveJoined || failure.OutcomeUnknown || isOutageOrOverload(err))
+		if !failure.idInUse {
+			failure.OutcomeUnknown = false // Leaving undoes it.
+			return nil, &failure
+		}
+		// Under a new ID, only the token shows whether an entry is the acquisition's own.
+		failure.OutcomeUnknown = a.mayHaveJoined && a.token == 0
+		resend, err := a.id.checkRefusal(&failure)
+		if a.releaseID(); !resend {
+			failure = *classify(err)
+			failure.Message += placeInDoubt
+			failure.transient = false // Further polls could wait behind the acquisition's own entry forever.
+			return nil, &failure
+		}
+	}
 }
 
 // awaitRelease reads the other client's entry until it is gone, since each poll would be a write.
@@ -200,9 +226,11 @@ func (l *Lease) retryOrphan(name string) {
 
 func (a *acquisition) settle(ctx context.Context) (err error) {
 	// An unanswered poll could join the queue after the release. Completing it prevents that, and gives the token.
-	if a.token == 0 && a.mayHaveJoined {
+	if a.mayHaveJoined {
 		if _, err = a.poll(ctx, 0); errors.Is(err, ErrNotFound) {
 			return nil
+		} else if err != nil {
+			return err
 		}
 	}
 	if a.token != 0 {

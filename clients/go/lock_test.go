@@ -375,3 +375,82 @@ func TestAttemptThatHasJoinedAnOverloadedNodeLeaves(t *testing.T) {
 		t.Fatal("it is still in the queue")
 	}
 }
+
+// pollStep answers one Acquire.
+type pollStep struct {
+	response *kvv1.AcquireLockResponse
+	err      error
+}
+
+func place(acquired, joinedEarlier bool) pollStep {
+	return pollStep{response: &kvv1.AcquireLockResponse{
+		Acquired: acquired, JoinedEarlier: joinedEarlier, Entry: &kvv1.LockEntry{Token: 7},
+	}}
+}
+
+// scriptedLock gives the client IDs of the polls so far as letters, so "aab" means that the third had a new one.
+func scriptedLock(t *testing.T, steps ...pollStep) (n *lockNode, lease *Lease, clientIDs func() string) {
+	var mutex sync.Mutex
+	var polls []byte
+	letters := map[string]byte{}
+	n = &lockNode{acquire: func(r *kvv1.AcquireLockRequest) (*kvv1.AcquireLockResponse, error) {
+		mutex.Lock()
+		defer mutex.Unlock()
+		client := string(r.RequestId.Client)
+		letters[client] = cmp.Or(letters[client], 'a'+byte(len(letters)))
+		polls = append(polls, letters[client])
+		step := steps[min(len(polls), len(steps))-1]
+		return step.response, step.err
+	}}
+	return n, must(n.start(t).Grant(t.Context(), time.Hour)), func() string {
+		mutex.Lock()
+		defer mutex.Unlock()
+		return string(polls)
+	}
+}
+
+var refusedPoll, lostPoll = pollStep{err: keyRefusal.Err()}, pollStep{err: errBroken}
+
+func TestRefusedAcquireGoesOnUnderANewID(t *testing.T) {
+	for want, steps := range map[string][]pollStep{
+		"ab":    {refusedPoll, place(true, false)},
+		"aabb":  {place(false, false), refusedPoll, place(false, true), place(true, true)},
+		"aaaab": {place(false, false), lostPoll, lostPoll, refusedPoll, place(true, true)},
+	} {
+		n, lease, clientIDs := scriptedLock(t, steps...)
+		lock, err := lease.Lock(within(t, silenceLimit), "job")
+		if err != nil || lock.Token != 7 || clientIDs() != want || n.releases.Load() != 0 {
+			t.Error(want, err, clientIDs(), n.releases.Load())
+		}
+	}
+}
+
+func TestRefusedAcquireThatMayHaveJoinedHasAnUnknownOutcome(t *testing.T) {
+	n, lease, clientIDs := scriptedLock(t, lostPoll, refusedPoll, place(true, true))
+	_, err := lease.Lock(within(t, silenceLimit), "job")
+	if awaitCleanUp(t, lease); !isUnknownAndNoRefusal(err) || !strings.Contains(err.Error(), "revoke") ||
+		clientIDs() != "aa" || n.releases.Load() != 0 {
+		t.Fatal(err, clientIDs(), n.releases.Load())
+	}
+}
+
+// Otherwise that poll could arrive after the release, and join the queue again.
+func TestWaiterCompletesAFailedPollUnderItsNewIDBeforeItLeaves(t *testing.T) {
+	overloaded := pollStep{err: statusWith(codes.ResourceExhausted).Err()}
+	n, lease, clientIDs := scriptedLock(t, place(false, false), refusedPoll, overloaded, overloaded, place(false, true))
+	if _, err := lease.Lock(within(t, silenceLimit), "job"); !errors.Is(err, ErrOverloaded) {
+		t.Fatal(err)
+	}
+	if awaitCleanUp(t, lease); clientIDs() != "aabbb" || n.releases.Load() != 1 {
+		t.Fatal(clientIDs(), n.releases.Load())
+	}
+}
+
+func TestCopiesOfALeaseHoldALockOnce(t *testing.T) {
+	lease := must(new(lockNode).start(t).Grant(t.Context(), time.Minute))
+	own := *lease
+	must(lease.Lock(t.Context(), "job"))
+	if _, err := own.Lock(within(t, 200*time.Millisecond), "job"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatal(err)
+	}
+}

@@ -65,10 +65,12 @@ func (p StatePool) Create(ctx context.Context, initial any, quotaBytes uint64) (
 			return false, err
 		}
 	}
-	id := p.client.ids.take()
-	defer id.release()
-	response, err := unary(ctx, p.client, exactlyOnce, newStateStub, stateStub.CreateStatePool,
-		&messagingv1.CreateStatePoolRequest{Pool: p.name, InitialJson: text, QuotaBytes: quotaBytes, RequestId: id.forActor()})
+	response, err := unaryWrite(ctx, p.client, newStateStub, stateStub.CreateStatePool,
+		func(id requestID) *messagingv1.CreateStatePoolRequest {
+			return &messagingv1.CreateStatePoolRequest{
+				Pool: p.name, InitialJson: text, QuotaBytes: quotaBytes, RequestId: id.forActor(),
+			}
+		})
 	return response.GetCreated(), err
 }
 
@@ -80,19 +82,19 @@ func (p StatePool) SetQuota(ctx context.Context, quotaBytes uint64) (uint64, err
 	if err := p.client.requireClusterVersion(ctx, 11, "changing a pool's quota"); err != nil {
 		return 0, err
 	}
-	id := p.client.ids.take()
-	defer id.release()
-	response, err := unary(ctx, p.client, exactlyOnce, newStateStub, stateStub.SetStatePoolQuota,
-		&messagingv1.SetStatePoolQuotaRequest{Pool: p.name, QuotaBytes: quotaBytes, RequestId: id.forActor()})
+	response, err := unaryWrite(ctx, p.client, newStateStub, stateStub.SetStatePoolQuota,
+		func(id requestID) *messagingv1.SetStatePoolQuotaRequest {
+			return &messagingv1.SetStatePoolQuotaRequest{Pool: p.name, QuotaBytes: quotaBytes, RequestId: id.forActor()}
+		})
 	return response.GetQuotaBytes(), err
 }
 
 // Delete reports whether the pool existed.
 func (p StatePool) Delete(ctx context.Context) (bool, error) {
-	id := p.client.ids.take()
-	defer id.release()
-	response, err := unary(ctx, p.client, exactlyOnce, newStateStub, stateStub.DeleteStatePool,
-		&messagingv1.DeleteStatePoolRequest{Pool: p.name, RequestId: id.forActor()})
+	response, err := unaryWrite(ctx, p.client, newStateStub, stateStub.DeleteStatePool,
+		func(id requestID) *messagingv1.DeleteStatePoolRequest {
+			return &messagingv1.DeleteStatePoolRequest{Pool: p.name, RequestId: id.forActor()}
+		})
 	return response.GetDeleted(), err
 }
 
@@ -152,16 +154,18 @@ func (p StatePool) Update(ctx context.Context, ops ...StateOp) (StateUpdate, err
 
 // UpdateIf is an Update that fails with ErrConditionFailed unless the pool has this version. 0 matches any.
 func (p StatePool) UpdateIf(ctx context.Context, version uint64, ops ...StateOp) (StateUpdate, error) {
-	id := p.client.ids.take()
-	defer id.release()
-	request := &messagingv1.UpdateStateRequest{Pool: p.name, IfVersion: version, RequestId: id.forActor()}
+	request := &messagingv1.UpdateStateRequest{Pool: p.name, IfVersion: version}
 	for _, op := range ops {
 		if op.err != nil {
 			return StateUpdate{}, op.err
 		}
 		request.Operations = append(request.Operations, op.wire)
 	}
-	response, err := unary(ctx, p.client, exactlyOnce, newStateStub, stateStub.UpdateState, request)
+	response, err := unaryWrite(ctx, p.client, newStateStub, stateStub.UpdateState,
+		func(id requestID) *messagingv1.UpdateStateRequest {
+			request.RequestId = id.forActor()
+			return request
+		})
 	update := StateUpdate{Version: response.GetVersion()}
 	for _, sum := range response.GetSumsJson() {
 		update.Sums = append(update.Sums, json.Number(sum))

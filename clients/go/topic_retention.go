@@ -60,12 +60,12 @@ func (t DurableTopic) CreateWith(ctx context.Context, limits ...Retention) (bool
 			return false, err
 		}
 	}
-	id := t.client.ids.take()
-	defer id.release()
-	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.CreateTopic,
-		&messagingv1.CreateTopicRequest{
-			Topic: t.name, MaxMessages: wire.GetMaxMessages(), MaxAgeMs: wire.GetMaxAgeMs(), MaxBytes: wire.GetMaxBytes(),
-			RequestId: id.forActor(),
+	response, err := unaryWrite(ctx, t.client, newTopicStub, topicStub.CreateTopic,
+		func(id requestID) *messagingv1.CreateTopicRequest {
+			return &messagingv1.CreateTopicRequest{
+				Topic: t.name, MaxMessages: wire.GetMaxMessages(), MaxAgeMs: wire.GetMaxAgeMs(), MaxBytes: wire.GetMaxBytes(),
+				RequestId: id.forActor(),
+			}
 		})
 	return response.GetCreated(), err
 }
@@ -81,10 +81,11 @@ func (t DurableTopic) Update(ctx context.Context, limits ...Retention) (TopicInf
 	if err := t.client.requireClusterVersion(ctx, 11, "updating a topic"); err != nil {
 		return TopicInfo{}, err
 	}
-	id := t.client.ids.take()
-	defer id.release()
-	request.Topic, request.RequestId = t.name, id.forActor()
-	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.UpdateTopic, request)
+	response, err := unaryWrite(ctx, t.client, newTopicStub, topicStub.UpdateTopic,
+		func(id requestID) *messagingv1.UpdateTopicRequest {
+			request.Topic, request.RequestId = t.name, id.forActor()
+			return request
+		})
 	if err != nil {
 		return TopicInfo{}, err
 	}

@@ -48,6 +48,11 @@ type Turn[S any] struct {
 	// The turn is durable, or a durable one has caused it.
 	mayRunAgain bool
 
+	*turnEffects
+}
+
+// turnEffects is shared by all copies of a Turn.
+type turnEffects struct {
 	mutex    sync.Mutex
 	returned bool
 	result   *turnResult
@@ -61,7 +66,7 @@ func newTurn[S any](invocation *actorv1.Invocation, message *actorv1.Invocation_
 		Actor: invocation.Actor, ID: id, Sender: message.Sender, MessageID: message.MessageId,
 		Reminder: message.Reminder, MissedTicks: message.MissedTicks, Version: invocation.Version,
 		Now: time.UnixMilli(invocation.TimeMs), Traceparent: message.Traceparent, Tracestate: message.Tracestate,
-		Attempt: int(message.Attempt), result: &turnResult{},
+		Attempt: int(message.Attempt), turnEffects: &turnEffects{result: &turnResult{}},
 	}
 }
 

@@ -220,3 +220,19 @@ func TestJobOptionsWaitForClusterVersion12(t *testing.T) {
 		t.Fatal("after the upgrade:", got)
 	}
 }
+
+func TestInvalidEffectOnACopyFailsTheTurn(t *testing.T) {
+	c, streams := fakeHost(t, true)
+	actorType := &ActorType[int]{Name: "a", Durable: true}
+	Handle(actorType, "m", func(_ context.Context, turn *Turn[int], _ None) (None, error) {
+		own := *turn
+		own.Send("a:2", "m", make(chan int))
+		return None{}, nil
+	})
+	must(c.Host(t.Context(), actorType))
+	h := next(t, streams)
+	h.invoke(1, 1, turnOf("m"))
+	if got := next(t, h.results).Turns[0]; got.Code == 0 {
+		t.Fatal(got)
+	}
+}

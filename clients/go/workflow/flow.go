@@ -29,6 +29,11 @@ type Flow struct {
 	// ID is the run's ID, such as "17".
 	ID string
 
+	*flowProgress
+}
+
+// flowProgress is shared by all copies of a Flow.
+type flowProgress struct {
 	nowMs int64
 	// The goroutine of the function.
 	owner string

@@ -34,7 +34,7 @@ func mismatch(format string, args ...any) ending {
 
 // replay runs the function over the state's log, which it extends.
 func replay(ctx context.Context, run function, id string, s *state, nowMs int64) (*Flow, ending) {
-	f := &Flow{ID: id, nowMs: nowMs, state: s, timeMs: s.beganMs(), abandoned: make(chan struct{})}
+	f := &Flow{id, &flowProgress{nowMs: nowMs, state: s, timeMs: s.beganMs(), abandoned: make(chan struct{})}}
 	input, exited := s.Input, make(chan struct{})
 	go func() {
 		defer close(exited)

@@ -171,3 +171,13 @@ func TestStepIsGivenUpByItsPolicyWhileTheRunTakesSignals(t *testing.T) {
 	f.Advance(time.Hour)
 	f.expectFailure(codes.Unavailable, "down")
 }
+
+func TestCopyOfAFlowContinuesTheSameLog(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		own := *flow
+		first, _ := echo.Call(&own, "first")
+		second, err := echo.Call(flow, "second")
+		return first + " and " + second, err
+	})
+	f.expectResult("first and second")
+}

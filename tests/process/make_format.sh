@@ -3,11 +3,12 @@
 # a lease, a lock, a watch's history, durable counters and a backup. A second directory has unfinished transactions.
 # Since format 14 the node's shards have split, and a second archive has the same node in the middle of another split.
 # Since format 15 the watched shard is among them, so its history has gap markers.
+# Since release 0.7 both archives list some writes whose answers the shards still have.
 # Run it once for each new format, and once with the programs of each release:
 #
 #   ./run build && bazel build --config=opt //tests/process:libhold_syncs.so
-#   tests/process/make_format.sh 15
-#   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.6
+#   tests/process/make_format.sh 16
+#   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.7
 #
 # HOLD_SYNCS names another build of that library.
 # The scripts in formats/ record further kinds of rows, such as those of etcd keyspaces.
@@ -38,6 +39,11 @@ start() {
 kill_node() {
   kill -KILL $node
   wait $node || true
+}
+
+record_answers() {
+  PYTHONPATH=$here/../../clients/python /usr/bin/python3 -B "$here/formats/answered_writes.py" "$TROUPE_ENDPOINT" "$1" \
+    >>"$work/answers.jsonl"
 }
 
 # Kills a new node during transfers between shards. Succeeds if one of them had committed in its home shard only, so
@@ -110,6 +116,7 @@ timeout 10 tail --pid=$second -f /dev/null
 # The replicas that came back are converted in the background.
 http=$(sed -n 's/^ *console *\([^ ]*\).*/\1/p' "$work/out")
 timeout 30 sh -c "until curl -s '${http}metrics' | grep -qx 'troupe_replicas_unconverted 0'; do sleep 0.1; done"
+record_answers flushed
 kill -TERM $node && wait $node
 start n1
 {
@@ -127,17 +134,18 @@ start n1
 "$bin/troupe" auth token create alice >/dev/null
 for what in user role token; do "$bin/troupe" -o json auth $what list; done >"$work/auth.jsonl"
 "$bin/troupe" -c 'keyspace create deleted; keyspace delete deleted' >/dev/null
+record_answers logged
 "$bin/troupe" backup "$work/backup" >/dev/null
 "$bin/troupe" -o json list --limit=1000 >"$here/formats/$format.json"
 kill_node
 tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS \
-  n1 auth.jsonl lock.json watch.json backup unfinished balances.jsonl
+  n1 auth.jsonl lock.json watch.json answers.jsonl backup unfinished balances.jsonl
 
 # Kills a copy of the node while it splits on a slow disk. Succeeds if a shard is sealed, but has no children yet.
 interrupt_split() {
   rm -rf "$work/splitting"
   mkdir "$work/splitting"
-  cp -r "$work"/{n1,auth.jsonl,lock.json,watch.json} "$work/splitting"
+  cp -r "$work"/{n1,auth.jsonl,lock.json,watch.json,answers.jsonl} "$work/splitting"
   LD_PRELOAD=$hold_syncs SYNC_MICROSECONDS=100000 start splitting/n1
   "$bin/troupe" rebalance --shards=12 >/dev/null
   sleep "$((RANDOM % 3000))e-3"
@@ -150,5 +158,5 @@ for ((attempt = 1; ; ++attempt)); do
   ((attempt < 30)) || { echo 'error: no kill has left a split unfinished' >&2; exit 1; }
 done
 tar -C "$work/splitting" -czf "$here/formats/splitting-$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK \
-  --exclude=PEERS n1 auth.jsonl lock.json watch.json
+  --exclude=PEERS n1 auth.jsonl lock.json watch.json answers.jsonl
 ls -l "$here/formats"

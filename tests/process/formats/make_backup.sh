@@ -2,7 +2,7 @@
 # Records a backup and an export of a release, and its own listing of the keys, for formats_test.py. Run it once for each
 # release, with that release's CLI and an empty node of it:
 #
-#   tests/process/formats/make_backup.sh 0.2 path/to/troupe 127.0.0.1:22001
+#   tests/process/formats/make_backup.sh 0.7 path/to/troupe 127.0.0.1:22001
 set -euo pipefail
 
 archive=$(dirname "$0")/backup-$1.tgz
@@ -21,6 +21,8 @@ trap 'rm -rf "$work"' EXIT
 {"key": "Grüße 😀", "value": "\"\\\n\t\u0000\u001b\u007f\u2028"}
 {"key_base64": "AP8K", "value_base64": "/v8AAQ=="}
 KEYS
+# A feed gives the backup format 7.
+"$troupe" -c 'topic create orders; topic feed orders count --to=counter --method=Add' >/dev/null
 "$troupe" backup "$work/backup"
 "$troupe" export >"$work/export.jsonl"
 "$troupe" -o json list --limit=0 >"$work/list.jsonl"

@@ -117,5 +117,9 @@ class Release06Test(Release05Test):
     ARCHIVE = "clients-release-0.6.tgz"
 
 
+class Release07Test(Release05Test):
+    ARCHIVE = "clients-release-0.7.tgz"
+
+
 if __name__ == "__main__":
     claims.main()

@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import tarfile
+from typing import Any
 
 import claims
 import grpc
@@ -20,6 +21,12 @@ from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2
 FORMATS = os.path.join(node.RUNFILES, "tests/process/formats")
 # Their shards have split without a cleanup. Finalizing deletes the leases' unused rows, which raises shards' revisions.
 CLEANED_BY_FINALIZING = (14, "release-0.6")
+ANSWERED_METHODS = {
+    "kv.v1.KvService/Increment": (kv_pb2.IncrementRequest, kv_pb2.IncrementResponse),
+    "kv.v1.KvService/Txn": (kv_pb2.TxnRequest, kv_pb2.TxnResponse),
+    "kv.v1.LeaseService/Grant": (coordination_pb2.GrantLeaseRequest, coordination_pb2.GrantLeaseResponse),
+    "actor.v1.ActorService/Ask": (actor_pb2.Call, actor_pb2.Reply),
+}
 
 
 def entry_of(line):
@@ -195,6 +202,43 @@ class FormatsTest(node.NodeTest):
 
     def test_a_backup_of_release_0_6_is_restored_with_users_and_actors(self):
         self.assert_restores_users_and_actors("release-0.6")
+
+    def test_a_directory_of_release_0_7_keeps_all_through_an_upgrade(self) -> None:
+        self.assert_upgrades("release-0.7")
+
+    def test_the_unfinished_transactions_of_release_0_7_are_resolved(self) -> None:
+        self.assert_resolves_transactions(*self.unpack("release-0.7"))
+
+    def test_the_unfinished_split_of_release_0_7_is_finished(self) -> None:
+        n1, root = self.unpack("splitting-release-0.7")
+        self.assert_splits_to(12, n1.start(), keys_of="release-0.7")
+        self.assert_keeps_coordination(n1, root)
+
+    def test_a_backup_of_release_0_7_is_restored_with_users_and_actors(self) -> None:
+        self.assert_restores_users_and_actors("release-0.7")
+
+    def test_the_answers_that_release_0_7_has_stored_without_a_fingerprint_serve_retries(self) -> None:
+        n1, root = self.unpack("release-0.7")
+        self.assert_answers_retries(n1.start(), root)
+        self.troupe(n1, "upgrade", "finalize")
+        self.assert_answers_retries(n1, root)
+        self.assert_lists_keys_of("release-0.7", n1)
+
+    def answered_writes(self, at: node.Node, root: str) -> list[tuple[Any, Any, Any]]:
+        """The call, the request and the answer of each write that formats/answered_writes.py has sent."""
+        writes = []
+        for write in map(json.loads, node.read_text(os.path.join(root, "answers.jsonl")).splitlines()):
+            request_type, answer_type = ANSWERED_METHODS[write["method"]]
+            call = at.channel.unary_unary("/troupe." + write["method"], request_type.SerializeToString,
+                                          answer_type.FromString)
+            writes.append((call, request_type.FromString(bytes.fromhex(write["request"])),
+                           answer_type.FromString(bytes.fromhex(write["answer"]))))
+        self.assertEqual(len(writes), 2 * len(ANSWERED_METHODS), "one of each is in a table file, and one in the log")
+        return writes
+
+    def assert_answers_retries(self, at: node.Node, root: str) -> None:
+        for call, request, answer in self.answered_writes(at, root):
+            self.assertEqual(call(request, timeout=node.DEADLINE), answer, request)
 
     def assert_upgrades(self, release):
         n1, root = self.unpack(release)
@@ -389,6 +433,15 @@ class FormatsTest(node.NodeTest):
 
     def test_an_export_of_release_0_6_is_imported(self):
         self.assert_loads("0.6", "import", "export.jsonl", ignored={"version", "revision", "ttl_ms"}, shards=3)
+
+    def test_a_backup_of_release_0_7_is_restored_with_versions_ttls_and_a_feed(self) -> None:
+        self.assert_loads("0.7", "restore", "backup", ignored={"revision", "ttl_ms"}, shards=3)
+        self.assertIn('"format":7,', node.read_text(os.path.join(self.directory, "backup/MANIFEST")))
+        (consumer,) = json.loads(self.troupe(self.nodes[0], "-o", "json", "topic", "describe", "orders"))["consumers"]
+        self.assertEqual((consumer["feed"]["to"], consumer["feed"]["method"]), ("counter", "Add"))
+
+    def test_an_export_of_release_0_7_is_imported(self) -> None:
+        self.assert_loads("0.7", "import", "export.jsonl", ignored={"version", "revision", "ttl_ms"}, shards=3)
 
     def assert_loads(self, release, command, name, ignored, shards=64):
         """Loads the file into a new node, which must then list what the release listed with that many shards."""

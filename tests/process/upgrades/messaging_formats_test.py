@@ -155,6 +155,10 @@ class Release06Test(DataRowsTest):
     FORMAT = "release-0.6"
 
 
+class Release07Test(DataRowsTest):
+    FORMAT = "release-0.7"
+
+
 class DamagedPoolTest(cli_jobs.CliJobsTest):
     """Release 0.4 stored the member `n` of these pools with an empty name. See formats/make_damaged_pool.py."""
 

@@ -157,5 +157,9 @@ class Release06Test(scale_cluster.ScaleTest):
                          [None if i % 2 else [[str(i), 1]] for i in NAMES])
 
 
+class Release07Test(Release06Test):
+    ARCHIVE = "split-cluster-release-0.7.tgz"
+
+
 if __name__ == "__main__":
     claims.main()

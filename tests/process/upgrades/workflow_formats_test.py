@@ -52,6 +52,7 @@ class Format15Test(scale_cluster.ScaleTest):
         self.assert_has_everything(self.node(data_dir="fixture/n1").start(etcd_api.LISTEN))
 
     def test_its_backup_is_restored(self):
+        self.assertIn('"format":7,', (self.fixture / "backup/MANIFEST").read_text())
         n1 = self.start_node(etcd_api.LISTEN, "--shards=4")
         self.troupe("restore", str(self.fixture / "backup"))
         self.assert_has_everything(n1)
@@ -87,6 +88,10 @@ class Format15Test(scale_cluster.ScaleTest):
         self.assertEqual(etcd_users.outcome(pg1.Put, key=b"/pg1/a"), etcd_users.OK)
         self.assertEqual(etcd_users.outcome(pg1.Put, key=b"/pg2/a"), etcd_users.DENIED)
         self.assertEqual(list(etcd_users.log_in(anonymous, "root").UserList().users), ["pg1", "root"])
+
+
+class Release07Test(Format15Test):
+    ARCHIVE = "workflows-release-0.7.tgz"
 
 
 if __name__ == "__main__":

@@ -18,6 +18,17 @@ from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 Write = kv_pb2.BatchWriteRequest.Write
 REPLICAS = 65  # with that of the map group
 DAY_MS = 86_400_000
+FLAGS = ["--memory=256MiB", "--http=127.0.0.1:0"]
+
+
+def recorded_writes() -> list[Write]:
+    """What formats/make_large_cluster.py has written."""
+    # The tagged keys are one bucket that overflows a memtable, so a crash leaves their replica partly converted.
+    writes = [Write(key=b"churn/%05d" % i, value=b"old") for i in range(15_000)]
+    writes += [Write(key=b"{tag}churn/%05d" % i, value=b"%05d" % i * 200) for i in range(10_000)]
+    writes += [Write(key=b"expiring/%d" % i, value=b"%d" % i, ttl_ms=(1 + i % 9) * DAY_MS) for i in range(3000)]
+    writes += [Write(key=bytes([i]) * size, value=bytes([i])) for i in range(256) for size in (1, 2, 3)]
+    return [*writes, Write(key=b"\xff" * 4096, value=b""), Write(key=b"large", value=bytes(range(256)) * 4096)]
 
 
 def write_batch(kv, writes):
@@ -101,26 +112,20 @@ class Churn(threading.Thread):
 
 class ConversionTest(scale_cluster.ScaleTest):
     def setUp(self):
-        """Three nodes at cluster version 8, each with a replica of every shard. The archive has leased keys."""
+        """Three nodes at cluster version 8, each with a replica of every shard. The archive also has leased keys."""
         super().setUp()
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/8.tar.gz")) as files:
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/large-cluster-8.tgz")) as files:
             files.extractall(self.directory)
-        self.common_flags = ["--memory=256MiB", "--http=127.0.0.1:0"]
+        self.common_flags = FLAGS
         n1, _, _ = (self.add_node() for _ in range(3))
-        self.troupe("rebalance", "--replicas=3", via=n1)
         self.await_balance()
         self.await_copies(n1)
 
-        # The tagged keys are one bucket that overflows a memtable, so a crash leaves their replica partly converted.
-        writes = [Write(key=b"churn/%05d" % i, value=b"old") for i in range(15_000)]
-        writes += [Write(key=b"{tag}churn/%05d" % i, value=b"%05d" % i * 200) for i in range(10_000)]
-        writes += [Write(key=b"expiring/%d" % i, value=b"%d" % i, ttl_ms=(1 + i % 9) * DAY_MS) for i in range(3000)]
-        writes += [Write(key=bytes([i]) * size, value=bytes([i])) for i in range(256) for size in (1, 2, 3)]
-        writes += [Write(key=b"\xff" * 4096, value=b""), Write(key=b"large", value=os.urandom(1 << 20))]
-        for start in range(0, len(writes), 500):
-            self.assertEqual(write_batch(n1.kv, writes[start : start + 500]), [])
         self.before = {entry.key: record_of(entry) for entry in listed(n1.kv, b"")}
-        self.assertLessEqual({write.key for write in writes}, self.before.keys())
+        stored = {(key, value, ttl_days) for key, (value, _, ttl_days, _) in self.before.items()}
+        lost = [each.key for each in recorded_writes() if (each.key, each.value, each.ttl_ms // DAY_MS) not in stored]
+        self.assertEqual(lost, [])
+        self.assertTrue(any(lease for _, _, _, lease in self.before.values()))
         self.assertEqual(json.loads(self.troupe("upgrade", "-o", "json"))["cluster_version"], 8)
 
     def start_churn(self):

@@ -1,0 +1,94 @@
+"""The open workflow runs of a release's SDKs are kept, and reach their results with today's SDKs.
+
+formats/make_workflow_runs.py has recorded them, and describes their manifest. Without SDK_ROOT, only Python's runs are
+continued.
+"""
+
+import json
+import pathlib
+import tarfile
+from typing import Any
+
+import claims
+import node
+import scale_cluster
+from workflow_hosts import DRIVERS, HOLD, LANGUAGES, connected, describe, hosting, run_of, send, stored_state
+
+
+def ending_of(status: dict[str, Any]) -> dict[str, Any]:
+    """Leaves out the errors' messages, which may change."""
+    if status["failure"]:
+        return {"status": status["status"], "code": status["failure"]["code"]}
+    outputs = status["result"]
+    result = [{"code": each["code"]} if isinstance(each, dict) and "code" in each else each for each in outputs]
+    return {"status": status["status"], "result": result}
+
+
+class Release07Test(scale_cluster.ScaleTest):
+    ARCHIVE = "workflow-runs-release-0.7.tgz"
+    maxDiff = None
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.fixture = pathlib.Path(self.directory, "fixture")
+        with tarfile.open(pathlib.Path(node.RUNFILES, "tests/process/formats", self.ARCHIVE)) as files:
+            files.extractall(self.fixture)
+        self.runs = json.loads((self.fixture / "runs.json").read_text())
+
+    def test_the_runs_in_its_directory_finish(self) -> None:
+        self.assert_finishes_runs(self.node(data_dir="fixture/n1").start())
+
+    def test_the_runs_in_its_directory_finish_after_an_upgrade(self) -> None:
+        n1 = self.node(data_dir="fixture/n1").start()
+        self.troupe("upgrade", "finalize")
+        self.assert_finishes_runs(n1)
+
+    def test_the_runs_in_its_backup_finish(self) -> None:
+        n1 = self.start_node("--shards=4")
+        self.troupe("restore", str(self.fixture / "backup"))
+        self.assert_finishes_runs(n1)
+
+    def assert_finishes_runs(self, at: node.Node) -> None:
+        self.assert_runs_are_whole(at)
+        self.troupe("del", HOLD)
+        for language in DRIVERS:
+            with self.subTest(language):
+                self.assert_finishes_runs_of(language, at)
+
+    def assert_runs_are_whole(self, at: node.Node) -> None:
+        self.assertEqual({run["language"] for run in self.runs.values()}, set(LANGUAGES))
+        for actor, run in self.runs.items():
+            self.assertEqual(stored_state(at, actor), run["state"], actor)
+            found = describe(at, actor)
+            self.assertEqual((found.dead_letters, found.suspended), (0, ""), actor)
+            # An overdue timer adds its message.
+            self.assertGreaterEqual(found.inbox.size, run["queued"], actor)
+            for step in run["attempts"]:
+                self.assertEqual(describe(at, step).inbox.size, 1, step)
+
+    def assert_finishes_runs_of(self, language: str, at: node.Node) -> None:
+        runs = {actor: run for actor, run in self.runs.items() if run["language"] == language}
+        with hosting(language, at, version=2) as stream, connected(language, at) as client:
+            for actor, run in runs.items():
+                for command in run["then"]:
+                    send(client, actor, command)
+            for actor, run in runs.items():
+                workflow, run_id = actor.split(":")
+                # A run whose start is still queued is not found.
+                node.wait_until(f"{actor} is stored", lambda actor=actor: stored_state(at, actor))
+                client.send("flow_result", type=workflow, run=run_id).outcome()
+                self.assertEqual(ending_of(client.call("flow_status", type=workflow, run=run_id)), run["ending"], actor)
+                self.assertEqual(describe(at, actor).dead_letters, 0, actor)
+
+            # A run may finish before a step that it has not awaited.
+            started = {}
+            while len(started) < sum(len(run["steps"]) for run in runs.values()):
+                started |= {event["actor"]: event for event in [stream.event(), *stream.events_so_far()]}
+        for actor, run in runs.items():
+            tags = [event["tag"] for step, event in started.items() if run_of(step) == actor]
+            self.assertCountEqual(tags, run["steps"], actor)
+            self.assertEqual({step: started[step]["id"] for step in run["attempts"]}, run["attempts"], actor)
+
+
+if __name__ == "__main__":
+    claims.main()

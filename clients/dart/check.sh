@@ -28,8 +28,8 @@ dart pub add --offline 'troupe:{path: ../troupe}'
 cp "$sdk"/tool/*.dart .
 
 # All examples of the guide must compile against the installed package. The first is a program, and the others use its
-# imports, dart:io and a client.
-awk 'BEGIN { print "import \"dart:io\";" >"guide.dart" }
+# imports, dart:io, dart:isolate and a client.
+awk 'BEGIN { print "import \"dart:io\";\nimport \"dart:isolate\";" >"guide.dart" }
      /^```dart$/ { inside = 1; if (++blocks > 1) print "Future<void> part" blocks "(TroupeClient client) async {" >"guide.dart"; next }
      /^```$/ { if (inside && blocks > 1) print "}" >"guide.dart"; inside = 0 }
      inside { print >"guide.dart"; if (blocks == 1) print >"example.dart" }' "$sdk/README.md"

@@ -2,6 +2,7 @@
 library;
 
 import 'calls.dart';
+import 'copies.dart';
 import 'credentials.dart';
 import 'harness.dart';
 import 'streams.dart';
@@ -9,6 +10,7 @@ import 'values.dart';
 
 Future<void> main(List<String> arguments) {
   callTests();
+  copyTests();
   credentialTests();
   streamTests();
   valueTests();

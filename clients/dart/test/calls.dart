@@ -58,6 +58,40 @@ void callTests() {
     expect([await next, id.string('sequence'), id.string('first_unacked')], [false, '2', '2']);
   });
 
+  test('a client moves only to a cluster that replaces its own, also if that says so later', () async {
+    final node = await FakeNode.start()
+      ..identity = {'cluster': 'real'};
+    final client = TroupeClient([node.endpoint], timeout: deadline, log: quiet);
+    cleanUp(client.close);
+    final read = expectThrows<UnavailableException>(() => client.kv.get('k', options: brief));
+    final call = await node.nextCall();
+    node.identity = {'cluster': 'new'};
+    call.disconnect();
+    await read;
+    for (final replaces in [null, 'another']) {
+      node.identity = {'cluster': 'new', 'replaces': ?replaces};
+      final error = await expectThrows<UnavailableException>(() => client.kv.set('k', [], options: brief));
+      expect(error.code, Code.unavailable);
+      expect(error.message.contains(RegExp('cluster new, .* cluster real; .*restart the client')), true);
+    }
+    expect(node.callCount, 1);
+    node.identity = {'cluster': 'new', 'replaces': 'real'};
+    await roundTrip(client, node);
+  });
+
+  test('a client stays until every endpoint belongs to the cluster that replaces its own', () async {
+    final (a, b) = (Uri.parse('ws://a'), Uri.parse('ws://b'));
+    final binding = ClusterBinding(quiet)
+      ..addEndpoint(a)
+      ..addEndpoint(b);
+    bool accepts(Uri endpoint, String cluster, [String? replaces]) =>
+        binding.observe(endpoint, (cluster: cluster, replaces: replaces)) == null;
+    expect(
+      [accepts(a, 'old'), accepts(a, 'new', 'old'), accepts(b, 'new'), accepts(a, 'old')],
+      [true, false, true, false],
+    );
+  });
+
   test('a device that has slept does not retry a write that the nodes have forgotten', () async {
     final node = Node((await FakeNode.start()).endpoint, Credentials(), ClusterBinding(logToStderr));
     cleanUp(node.close);
@@ -317,9 +351,9 @@ void callTests() {
 
   test('one slow write does not push later ones out of the request ID window', () async {
     final ids = RequestIds();
-    await ids.use((slow) async {
+    await ids.use((slow, _) async {
       for (var i = 0; i < 1100; i++) {
-        final id = await ids.use((id) async => Fields(id));
+        final id = await ids.use((id, _) async => Fields(id));
         expect(id.int64('sequence') - id.int64('first_unacked') < 1024, true);
         if (id.string('client') == slow['client']) expect(id.int64('first_unacked'), 1);
       }

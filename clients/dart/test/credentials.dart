@@ -1,9 +1,11 @@
 import 'dart:async';
 import 'dart:io';
+import 'dart:isolate';
 
 import 'package:troupe/src/credentials.dart';
 import 'package:troupe/troupe.dart';
 
+import 'copies.dart';
 import 'fake_node.dart';
 import 'harness.dart';
 import 'streams.dart';
@@ -43,6 +45,19 @@ Future<(TroupeClient, FakeNode, File)> _startWithToken({void Function(String)? l
 Future<Object?> _nextRequest(FakeCall call) async => (await call.frameWith('message')).message('message');
 
 void credentialTests() {
+  test('a client takes the credentials of its files to another isolate', () async {
+    final (client, node, _) = await _startWithToken();
+    await roundTrip(client, node);
+    await writeInIsolate(client, node);
+    expect(node.tokens, ['first', 'first']);
+  });
+
+  test('a client with a SecurityContext cannot be sent to an isolate, and the error names that', () async {
+    final client = TroupeClient(['127.0.0.1:1'], tls: SecurityContext());
+    final error = await expectThrows<ArgumentError>(() => Isolate.run(client.close));
+    expect('$error'.contains('SecurityContext'), true);
+  });
+
   test('a worker moves to a new token once that is accepted, within its size, and its task finishes', () async {
     final (client, node, file) = await _startWithToken();
     final release = Completer<List<int>>();

@@ -88,6 +88,9 @@ final class FakeNode {
   final _calls = StreamController<FakeCall>();
   late final _unread = StreamIterator(_calls.stream);
   Json? greeting = {'hello': <String, Object?>{}};
+
+  /// The frame that names the node's cluster.
+  Json? identity;
   FakeNode? redirectTo;
   var callCount = 0;
   final tokens = <String>[];
@@ -113,6 +116,7 @@ final class FakeNode {
       final frame = jsonDecode(text as String) as Fields;
       if (frame.json.containsKey('hello')) {
         tokens.add(frame.message('hello')!.string('token'));
+        if (identity != null) socket.add(jsonEncode(identity));
         if (greeting != null) socket.add(jsonEncode(greeting));
       } else if (frame.string('method').startsWith('/grpc.health.')) {
         continue;

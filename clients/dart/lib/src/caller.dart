@@ -1,5 +1,6 @@
 import 'errors.dart';
 import 'failover.dart';
+import 'isolate_local.dart';
 import 'log.dart';
 import 'node.dart';
 import 'request_ids.dart';
@@ -27,18 +28,31 @@ const _watchedServices = [
   '/troupe.messaging.v1.StatePoolService/',
 ];
 
-/// Makes the calls of one client.
-final class Caller {
-  Caller(this.nodes, this._defaultTimeout, this.log) : failover = Failover(nodes);
+/// The connections, calls and request IDs of a client, none of which a copy in another isolate may share.
+final class _Activity {
+  _Activity(this.nodes) : failover = Failover(nodes);
 
   final List<Node> nodes;
   final Failover failover;
-  final Log log;
   final scope = Scope();
-  final Duration _defaultTimeout;
-  final _ids = RequestIds();
+  final ids = RequestIds();
   late final watchdog = Watchdog(nodes, scope);
-  var _calls = 0;
+  var calls = 0;
+}
+
+/// Makes the calls of one client.
+final class Caller {
+  Caller(List<Node> Function() newNodes, this._defaultTimeout, this.log)
+    : _activity = IsolateLocal(() => _Activity(newNodes()));
+
+  final Log log;
+  final Duration _defaultTimeout;
+  final IsolateLocal<_Activity> _activity;
+
+  List<Node> get nodes => _activity.value.nodes;
+  Failover get failover => _activity.value.failover;
+  Scope get scope => _activity.value.scope;
+  Watchdog get watchdog => _activity.value.watchdog;
 
   Duration timeoutOf(CallOptions? options) {
     final timeout = options?.timeout ?? _defaultTimeout;
@@ -61,17 +75,24 @@ final class Caller {
   }) => _run(method, (_) => request, timeoutOf(options), traceparentOf(options), retry, hold);
 
   /// Makes a call that carries a request ID, and so takes effect once.
-  Future<Fields> write(String method, Json request, CallOptions? options, {bool toActor = false}) => _ids.use(
-    (id) => _run(
-      method,
-      (attempt) => {...request, 'request_id': id, if (toActor && attempt.repeated) 'retry': true},
-      shorter(timeoutOf(options), deduplicationTime),
-      traceparentOf(options),
-      toActor ? Retry.ifDurable : Retry.write,
-      // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.
-      toActor ? forever : Duration.zero,
-    ),
-  );
+  Future<Fields> write(String method, Json request, CallOptions? options, {bool toActor = false}) async {
+    final capped = CallOptions(timeout: shorter(timeoutOf(options), deduplicationTime));
+    final clock = Stopwatch();
+    return _activity.value.ids.use((id, onIdInUse) {
+      final timeout = timeoutOf(remaining(capped, clock));
+      clock.start();
+      return _run(
+        method,
+        (attempt) => {...request, 'request_id': id, if (toActor && attempt.repeated) 'retry': true},
+        timeout,
+        traceparentOf(options),
+        toActor ? Retry.ifDurable : Retry.write,
+        // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.
+        toActor ? forever : Duration.zero,
+        onIdInUse,
+      );
+    });
+  }
 
   /// Guards a request whose new fields an older node would ignore. Returns the options with the time that is left.
   Future<CallOptions> requireClusterVersion(int version, String feature, CallOptions? options) async {
@@ -104,9 +125,12 @@ final class Caller {
     Duration timeout,
     String? traceparent,
     Retry retry,
-    Duration hold,
-  ) async {
-    if (_calls >= _maxCalls) {
+    Duration hold, [
+    void Function()? onIdInUse,
+  ]) async {
+    final activity = _activity.value;
+    final _Activity(:failover, :scope, :watchdog) = activity;
+    if (activity.calls >= _maxCalls) {
       throw const UnavailableException(Code.resourceExhausted, '$_maxCalls calls are in progress; await some first');
     }
     final isWatched = _watchedServices.any(method.startsWith);
@@ -116,11 +140,11 @@ final class Caller {
       return isWatched ? watchdog.guard(attempt, hold, call) : call();
     }
 
-    _calls++;
+    activity.calls++;
     try {
-      return await failover.run(retry, timeout, scope, send, hold: isWatched ? forever : hold);
+      return await failover.run(retry, timeout, scope, send, hold: isWatched ? forever : hold, onIdInUse: onIdInUse);
     } finally {
-      _calls--;
+      activity.calls--;
     }
   }
 }

@@ -15,6 +15,8 @@ import 'worker_pool.dart';
 const _defaultTimeout = Duration(seconds: 10);
 
 /// A client of one cluster. Make one, and share it. It connects on first use.
+///
+/// A client that is sent to another isolate arrives as a new client with the same settings and its own connections.
 final class TroupeClient {
   /// Each of the [endpoints] is the `host:port` of a node's HTTP port, or a `ws://` or `wss://` URL, or several with
   /// commas. They are tried in a random order, so that clients spread over the nodes, unless [inOrder] is set.
@@ -45,13 +47,19 @@ final class TroupeClient {
     final files = (ca: caFile, cert: certFile, key: keyFile, token: tokenFile);
     final credentials = Credentials(tls: tls, token: token, files: files, log: guarded(log));
     final cluster = ClusterBinding(guarded(log));
-    final nodes = [
+    final addresses = [
       for (final each in endpoints.expand((list) => list.split(',')))
-        if (each.trim().isNotEmpty) Node(each.trim(), credentials, cluster, serverName: serverName),
+        if (each.trim().isNotEmpty) each.trim(),
     ];
-    if (nodes.isEmpty) invalid('give at least one endpoint');
-    if (!inOrder) nodes.shuffle();
-    return TroupeClient._(Caller(nodes, timeout, guarded(log)));
+    List<Node> newNodes() {
+      final nodes = [for (final each in addresses) Node(each, credentials, cluster, serverName: serverName)];
+      return inOrder ? nodes : (nodes..shuffle());
+    }
+
+    final caller = Caller(newNodes, timeout, guarded(log));
+    // Making the nodes also checks their addresses.
+    if (caller.nodes.isEmpty) invalid('give at least one endpoint');
+    return TroupeClient._(caller);
   }
 
   /// Takes the endpoints from `TROUPE_ENDPOINT`, which must list HTTP ports, and the credentials that the arguments

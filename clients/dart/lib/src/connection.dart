@@ -207,7 +207,7 @@ final class Connection {
       }
       _break(error.message);
     } else if (frame.optionalString('cluster') case final cluster? when !_greeted.isCompleted) {
-      if (_cluster.observe(_uri, cluster) case final mismatch?) {
+      if (_cluster.observe(_uri, (cluster: cluster, replaces: frame.optionalString('replaces'))) case final mismatch?) {
         _greeted.completeError(mismatch);
         _break(mismatch.error.message);
       }

@@ -2,6 +2,7 @@ import 'dart:convert';
 import 'dart:typed_data';
 
 import 'errors.dart';
+import 'isolate_local.dart';
 import 'log.dart';
 import 'platform.dart';
 import 'wire.dart';
@@ -13,11 +14,14 @@ typedef CredentialFiles = ({String? ca, String? cert, String? key, String? token
 
 /// What a connection presents. Each change makes a new one, so it can be compared by identity.
 final class Identity {
-  Identity(this.tls, this.token, [this._certificate]);
+  Identity(this._tls, this.token, [this._certificate]);
 
-  final SecurityContext? tls;
+  // A SecurityContext cannot be sent to another isolate, but the contents of its files can.
+  final IsolateLocal<SecurityContext>? _tls;
   final String? token;
   final String? _certificate;
+
+  SecurityContext? get tls => _tls?.value;
 
   /// Whether a node sees the same caller in both, which a new CA does not change.
   bool sameCallerAs(Identity other) => token == other.token && _certificate == other._certificate;
@@ -40,7 +44,7 @@ final class Credentials {
       'keyFile (TROUPE_TLS_KEY)': ?files.key,
     }, (pair) => contextOf(const [], pair));
     _token = _Group({'tokenFile (TROUPE_TOKEN_FILE)': ?files.token}, _tokenIn);
-    _current = Identity(tls, token == null ? null : _checkToken(token));
+    _current = Identity(tls == null ? null : IsolateLocal(() => tls), token == null ? null : _checkToken(token));
     _current = _combine();
   }
 
@@ -51,7 +55,7 @@ final class Credentials {
   late final _Group _token;
   late Identity _current;
 
-  bool get secure => _current.tls != null || _current.token != null;
+  bool get secure => _current._tls != null || _current.token != null;
 
   /// Reads the files again, unless that has happened within [maxAge].
   Identity current([Duration maxAge = credentialRefreshInterval]) {
@@ -61,11 +65,14 @@ final class Credentials {
     return changed.contains(true) ? _current = _combine() : _current;
   }
 
-  Identity _combine() => Identity(
-    contextOf(_ca.contents, _pair.contents) ?? _current.tls,
-    _token.contents.isEmpty ? _current.token : _tokenIn(_token.contents),
-    _pair.contents.map(latin1.decode).firstOrNull,
-  );
+  Identity _combine() {
+    final (ca, pair) = (_ca.contents, _pair.contents);
+    return Identity(
+      ca.isEmpty && pair.isEmpty ? _current._tls : IsolateLocal(() => contextOf(ca, pair)!),
+      _token.contents.isEmpty ? _current.token : _tokenIn(_token.contents),
+      pair.map(latin1.decode).firstOrNull,
+    );
+  }
 }
 
 /// Files that are valid only together. Invalid contents never replace valid ones.

@@ -60,6 +60,7 @@ final class Failover {
     Scope scope,
     Future<T> Function(Attempt) send, {
     Duration hold = Duration.zero,
+    void Function()? onIdInUse,
   }) async {
     final clock = Stopwatch()..start();
     // A stopwatch stands still while the device sleeps.
@@ -90,6 +91,7 @@ final class Failover {
       }
 
       if (failure.outcome == Outcome.answered) throw failure.error;
+      if (failure is IdInUse) onIdInUse?.call();
       final notDurable = retry == Retry.ifDurable && inDoubt && failure.error.reason == Reason.connectionLost;
       inDoubt |= retry != Retry.read && failure.outcome == Outcome.unknown;
       // What a node said is more useful than that another is down.

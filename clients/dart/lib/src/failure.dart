@@ -38,8 +38,10 @@ final class Failure implements Exception {
       final error = ConditionFailedException(message, key.flag('exists') ? key.uint64('version') : null);
       return Failure(error, Outcome.answered, transient: false);
     }
+    final saysNotApplied = details.containsKey('troupe.kv.v1.NotApplied');
+    if (saysNotApplied && code == Code.alreadyExists) return const IdInUse(Outcome.refused);
     final error = exceptionFor(code, message);
-    final notApplied = _unanswered.contains(code) && details.containsKey('troupe.kv.v1.NotApplied');
+    final notApplied = saysNotApplied && _unanswered.contains(code);
     if (notApplied || (code == Code.unavailable && details.isNotEmpty) || details.containsKey('google.rpc.RetryInfo')) {
       return Failure(error, Outcome.refused, transient: true);
     }
@@ -51,6 +53,8 @@ final class Failure implements Exception {
     // An enum value that the node cannot name is a number.
     final reason = _reasons['${call.json['reason']}'.replaceAll('_', '')];
     final delivery = call.json['delivery'];
+    final outcome = delivery == 'NOT_DELIVERED' ? Outcome.refused : Outcome.unknown;
+    if (call.json['reason'] == 'REQUEST_ID_IN_USE') return IdInUse(outcome);
     final error = exceptionFor(code, message, reason);
     if (delivery == 'DELIVERED' || (reason == Reason.application && delivery != 'NOT_DELIVERED')) {
       // UnavailableException would promise that nothing was done.
@@ -59,7 +63,7 @@ final class Failure implements Exception {
     }
     return Failure(
       error,
-      delivery == 'NOT_DELIVERED' ? Outcome.refused : Outcome.unknown,
+      outcome,
       transient: reason == null ? _unanswered.contains(code) : _transientReasons.contains(reason),
     );
   }
@@ -69,6 +73,14 @@ final class Failure implements Exception {
 
   /// Another attempt may succeed.
   final bool transient;
+}
+
+/// The request ID belongs to another write, or has been acknowledged. A user sees this only as an unknown outcome.
+final class IdInUse extends Failure {
+  const IdInUse(Outcome outcome) : super(const UnavailableException(Code.unknown, _cause), outcome, transient: false);
+
+  static const _cause =
+      'a copy of this client, such as a restored snapshot of the process, has used the same request ID';
 }
 
 /// The endpoint belongs to another cluster than the client.

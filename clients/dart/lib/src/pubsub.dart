@@ -5,6 +5,7 @@ import 'caller.dart';
 import 'errors.dart';
 import 'failover.dart';
 import 'feed.dart';
+import 'isolate_local.dart';
 import 'link.dart';
 import 'log.dart';
 import 'publisher.dart';
@@ -144,16 +145,16 @@ typedef Receipt = ({int acknowledged, int attempts});
 
 /// Messages that are not stored, and reach the subscriptions that exist when they are published.
 final class PubSub {
-  PubSub(this._caller) : _publisher = Publisher(_caller);
+  PubSub(Caller caller) : _caller = caller, _publisher = IsolateLocal(() => Publisher(caller));
 
   final Caller _caller;
-  final Publisher _publisher;
+  final IsolateLocal<Publisher> _publisher;
 
   /// Delivers at most once, in the order of the calls, which need not be awaited one by one.
   ///
   /// With [to], only subscriptions with that client name get the message.
   Future<void> publish(String topic, List<int> data, {String? to, CallOptions? options}) async =>
-      _publisher.publish(_encode(topic, data, to, options), _caller.timeoutOf(options));
+      _publisher.value.publish(_encode(topic, data, to, options), _caller.timeoutOf(options));
 
   /// Waits until the subscribers have acknowledged the message, which they may get more than once.
   ///

@@ -57,7 +57,12 @@ int milliseconds(String name, Duration duration) {
   return duration.inMilliseconds + (duration.inMicroseconds % 1000 == 0 ? 0 : 1);
 }
 
+// It asks the operating system or the browser for each number, so a snapshot of the process copies no state of it.
 final _random = Random.secure();
+
+BigInt _randomUint32() => BigInt.from(_random.nextInt(0x100000000));
+
+BigInt randomUint64() => _randomUint32() << 32 | _randomUint32();
 
 /// 16 random bytes, as base64.
 String randomId() => base64.encode([for (var i = 0; i < 16; i++) _random.nextInt(256)]);

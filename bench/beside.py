@@ -5,6 +5,8 @@ A machine's speed can change within a second, so each round measures both as clo
 
   kv            starts three nodes of each build, and loads both clusters at the same time with equally many requests.
                 What counts is the nodes' CPU time per request, and the median latency.
+  sdks          starts three nodes of each build once, and loads them in turn with sets from that build's own C++, Go
+                or Python client. What counts is the rate.
   actors, raft  would take each other's cores, so one program runs for some milliseconds in one build, then in the other.
   --one-core    runs those on one core at the same time instead. That is far more precise, but doubles the times, and
                 hides what happens between workers.
@@ -26,12 +28,15 @@ import filecmp
 import json
 import math
 import os
+import select
 import signal
 import statistics
 import subprocess
 import sys
 import time
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
 from decimal import Decimal
 from typing import NamedTuple
 
@@ -39,11 +44,13 @@ LEAST_CHANGE = math.log(1.03)
 LOWER_IS_BETTER = {"ns", "us", "ms", "s", "bytes", "MiB", "%"}
 HIGHER_IS_BETTER = {"1/s", "ops/s", "events/s", "ratio", "x"}
 # For each suite, the --seconds of troupe-bench.
-SECONDS = {"actors": 0.05, "kv": 3, "raft": 0.05}
+SECONDS = {"actors": 0.05, "kv": 3, "raft": 0.05, "sdks": 0.5}
 SECONDS_ON_ONE_CORE = 1.5  # many of the scheduler's time slices
 # Without --rounds, each program has at least so many rounds, and more until it has had so much time.
 LEAST_ROUNDS = 10
 SECONDS_OF_PROGRAM = 15
+SECONDS_OF_LANGUAGE = 90
+SDK_FIGURES = {"cpp": "sdks.cpp.sets_per_s", "go": "sdks.go.sets_per_s", "python": "sdks.python.sets_per_s"}
 KV_WORKLOADS = ["get_64", "get_64_session", "get_1", "set_64", "set_64_session", "set_1", "list_20"]
 # The time that a run may need beside its timed part: keys to set, a million actors.
 RUN_SECONDS_AT_MOST = 600
@@ -141,6 +148,32 @@ def end(child):
             child.communicate()
 
 
+@contextmanager
+def serving_sets(side: str, directory: str, seconds: float) -> Iterator[tuple[str, Callable[[str], str]]]:
+    """Runs bench/messaging/sets.go. Gives the machine's description, and a function that makes a run in a language."""
+    command = [directory + "/bench-messaging", "--only=sets", "--programs=" + directory, "--seconds=%g" % seconds]
+    # Without a buffer, select sees all that has not been read.
+    child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+
+    def read_line() -> str:
+        line = child.stdout.readline() if select.select([child.stdout], [], [], RUN_SECONDS_AT_MOST)[0] else b""
+        if not line or line.startswith(b"machine: "):  # Its final report follows an error.
+            raise Failure("%s: no answer from %s" % (side, " ".join(command)))
+        return line.decode().strip()
+
+    def run(language: str) -> str:
+        with suppress(BrokenPipeError):  # read_line reports it
+            child.stdin.write(language.encode() + b"\n")
+        return read_line()
+
+    try:
+        yield read_line(), run
+        with suppress(subprocess.TimeoutExpired):
+            child.communicate(timeout=20)  # The end of its input lets it stop without an error message.
+    finally:
+        end(child)
+
+
 class Comparison:
     """Runs the rounds, and collects the figures, the machine, and for each run how busy other processes were."""
 
@@ -157,6 +190,8 @@ class Comparison:
             local_round = self.run_together
         if self.arguments.suite == "kv":
             self.repeat(self.load_clusters, ["kv3." + name.removeprefix("kv3.") for name in only or KV_WORKLOADS])
+        elif self.arguments.suite == "sdks":
+            self.compare_sdks([key for key, name in SDK_FIGURES.items() if not only or key in only or name in only])
         elif self.arguments.suite == "raft":
             self.repeat(local_round, [])  # it has one program
             wanted = tuple("raft.%s." % name.removeprefix("raft.") for name in only) or ""
@@ -168,9 +203,26 @@ class Comparison:
         if not any(figure.old and figure.new for figure in self.figures.values()):
             raise Failure("no figure is there on both sides, so there is nothing to compare")
 
-    def repeat(self, one_round, only):
+    def compare_sdks(self, languages: list[str]) -> None:
+        runners = {}
+
+        def run(side: str, language: str) -> dict[str, tuple[str, Value]]:
+            rate, noise = map(float, runners[side](language).split())
+            self.noise.append(noise)
+            return {SDK_FIGURES[language]: ("1/s", Value(rate, 1))}
+
+        with ExitStack() as programs:
+            for side, directory in self.directories.items():
+                show("starting the %s cluster" % side)
+                program = serving_sets(side, directory, self.arguments.seconds)
+                self.machine, runners[side] = programs.enter_context(program)
+            for language in languages:
+                self.repeat(lambda first, second, only: (run(first, *only), run(second, *only)), [language],
+                            SECONDS_OF_LANGUAGE)
+
+    def repeat(self, one_round, only, seconds=SECONDS_OF_PROGRAM):
         rounds, order = 0, ["old", "new"]
-        until = time.monotonic() + (0 if self.arguments.rounds else SECONDS_OF_PROGRAM)
+        until = time.monotonic() + (0 if self.arguments.rounds else seconds)
         while rounds < (self.arguments.rounds or LEAST_ROUNDS) or time.monotonic() < until:
             rounds += 1
             show("round %d  %.60s" % (rounds, ",".join(only)))
@@ -310,10 +362,12 @@ def parse(words):
     arguments = parser.parse_args(words)
     if arguments.quick and arguments.suite != "actors":
         parser.error("--quick: belongs to actors")
-    if arguments.one_core and arguments.suite == "kv":
+    if arguments.one_core and arguments.suite in ("kv", "sdks"):
         parser.error("--one-core: belongs to actors and raft")
     arguments.seconds = arguments.seconds or (SECONDS_ON_ONE_CORE if arguments.one_core else SECONDS[arguments.suite])
     arguments.only = [name for name in arguments.only.split(",") if name]
+    if arguments.suite == "sdks" and not set(arguments.only) <= {*SDK_FIGURES, *SDK_FIGURES.values()}:
+        parser.error("--only: sdks has " + ", ".join(SDK_FIGURES))
     return arguments
 
 
@@ -336,7 +390,9 @@ def compare(arguments):
     for figure in figures:
         figure.judge()
     changes = " with changes" if git("status", "--porcelain", "--untracked-files=no") else ""
-    same = ", byte for byte the old program" if filecmp.cmp(*programs, shallow=False) else ""
+    # No one program stands for the three SDKs.
+    identical = arguments.suite != "sdks" and filecmp.cmp(*programs, shallow=False)
+    same = ", byte for byte the old program" if identical else ""
     head = {"machine": comparison.machine, "noise": statistics.median(noise) if noise else None,
             "rounds": min(len(figure.new) for figure in figures if figure.ratio),
             "old": git("log", "-1", "--format=%h %s", arguments.beside, "--") or arguments.beside,

@@ -7,9 +7,10 @@
 #   tree/      the sources of the commit that was built last, where the next one takes their place
 #   bazel/     Bazel's output of that tree, apart from this one's: neighbours in history have most of it in common
 beside() {
-  local home=$PWD/.troupe/beside commit old
+  local home=$PWD/.troupe/beside commit old for_clients=()
   steps=3
-  packages "${for_build[@]}" "${for_old_commits[@]}" python3 git
+  [[ " $* " != *' sdks '* ]] || steps=4 for_clients=("${for_go[@]}" python3-grpcio python3-protobuf)
+  packages "${for_build[@]}" "${for_old_commits[@]}" "${for_clients[@]}" python3 git
   commit=$(/usr/bin/python3 bench/beside.py "$@") || exit
   old=$home/${commit:0:12}
   mkdir -p "$home"
@@ -17,6 +18,7 @@ beside() {
   build //apps:troupe-bench
   rm -rf "$home/new"
   keep_programs bazel-bin "$home/new"
+  [[ " $* " != *' sdks '* ]] || build_sdk_loads "$commit" "$old" "$home/new"
   exec /usr/bin/python3 bench/beside.py "$@" --old="$old" --new="$home/new" </dev/null
 }
 
@@ -46,6 +48,33 @@ build_commit() {
   fi
   keep_programs "$tree/bazel-bin" "$2"
   finish ok "$what"
+}
+
+# Adds the Go and Python loads to the programs in $2, with the SDKs of the commit $1, and to those in $3, with this tree's.
+build_sdk_loads() {
+  local log=$home/sdks.log
+  begin sdks
+  if ! {
+    git archive "$1" clients/go clients/python | add_sdk_loads "$2" &&
+      tar -c clients/go clients/python/troupe | add_sdk_loads "$3"
+  } >"$log" 2>&1; then
+    finish FAILED bench/messaging
+    tail -n 20 "$log" >&2
+    fail 'the benchmark does not build with both SDKs; it needs Go 1.25 or later, and the first time a Go module proxy'
+  fi
+  finish ok bench/messaging
+}
+
+# Unpacks the SDKs from the archive on stdin into the directory $1, and builds this tree's loads with them.
+add_sdk_loads() {
+  rm -rf "$1/clients" &&
+    tar -x -C "$1" &&
+    cp bench/messaging/go.{mod,sum} bench/messaging/handlers/{key_calls,timed_run}.py "$1/" &&
+    go mod edit -replace "troupe.invalid/troupe.git/clients/go=$1/clients/go" "$1/go.mod" &&
+    go build -C bench/messaging -mod=mod -modfile="$1/go.mod" -o "$1/bench-messaging" . &&
+    printf '#!/usr/bin/env bash\nPYTHONPATH=%q exec /usr/bin/python3 -B %q "$@"\n' \
+      "$1/clients/python" "$1/key_calls.py" >"$1/key_calls" &&
+    chmod +x "$1/key_calls"
 }
 
 # Copies the bench, and the node that it starts, from the build $1 to the directory $2: either both or neither.

@@ -35,6 +35,18 @@ echo "$ours ${*: -1}" >>"${0%/*}/calls"
 printf '{"name":"%s","value":%s,"unit":"us"}\n' kv3.form_3.s 1 kv3.set_64.node_cpu_us $ours \
   baseline.set_64.node_cpu_us $baseline
 """
+# The same for the SDKs, where the new Go client is a tenth slower. It fails in the language that a file names.
+SDK_BENCH = """#!/bin/bash
+cd "${0%/*}"
+echo "$*" >>calls
+echo '2 x CPU'
+while read -r language; do
+  if [[ -e fails.$language ]]; then echo 'error: a write was lost' >&2; echo 'machine: 2 x CPU'; exit 1; fi
+  echo "${PWD##*/}.$language" >>../order
+  if [[ ${PWD##*/}.$language == new.go ]]; then echo 900 4; else echo 1000 4; fi
+done
+echo stopped >>calls
+"""
 
 
 def judged(old, new, unit="ns", step=0.01):
@@ -117,6 +129,8 @@ class ProgramTest(unittest.TestCase):
         chance = random.Random(side)
         (directory / "troupe-bench").write_text(BENCH)
         (directory / "troupe-bench").chmod(0o755)
+        (directory / "bench-messaging").write_text(SDK_BENCH)
+        (directory / "bench-messaging").chmod(0o755)
         (directory / "troupe-node").write_text(side)
         for number in range(1, 31):
             lines = [{"name": "machine", "value": "2 x CPU; other processes took 3 %", "unit": ""}]
@@ -194,6 +208,29 @@ class ProgramTest(unittest.TestCase):
         self.assertIn("1 of 1 figures are worse", done.stdout)
         self.assertEqual(self.calls("new"), ["100.0 --only=kv3.set_64", "120.0 --only=kv3.set_64"] * 5)
 
+    def test_each_language_alternates_between_clusters_that_start_once(self) -> None:
+        done = self.call(suite="sdks")
+        self.assertEqual(done.returncode, 1, done)
+        self.assertIn("machine: 2 x CPU; other processes took 4 % of a core", done.stdout)
+        self.assertRegex(done.stdout, r"sdks.go.sets_per_s +1/s +higher +1,000 +900.0 +0.900 .* WORSE\n")
+        self.assertIn("1 of 3 figures are worse", done.stdout)
+        self.assertEqual((self.home / "order").read_text().split(),
+                         [f"{side}.{language}" for language in ("cpp", "go", "python")
+                          for side in ["old", "new", "new", "old"] * 5])
+        for side in ("old", "new"):
+            self.assertEqual(self.calls(side), [f"--only=sets --programs={self.home}/{side} --seconds=0.5", "stopped"])
+
+    def test_a_language_is_selected_by_its_name_or_its_figure(self) -> None:
+        done = self.call("--only=cpp,sdks.python.sets_per_s", suite="sdks")
+        self.assertEqual(done.returncode, 0, done)
+        self.assertIn("0 of 2 figures are worse", done.stdout)
+
+    def test_a_language_that_fails_ends_the_comparison(self) -> None:
+        (self.home / "new/fails.go").touch()
+        done = self.call(suite="sdks")
+        self.assertEqual((done.returncode, done.stdout), (1, ""), done)
+        self.assertIn("error: a write was lost\nerror: new: no answer from ", done.stderr)
+
     def test_a_name_of_no_figure_is_told_after_one_run(self):
         (self.home / "new/says").write_text("error: --only: no such figure: parrot\n")
         (self.home / "new/exits").write_text("2")
@@ -235,6 +272,7 @@ class ProgramTest(unittest.TestCase):
                             (["actors", "--beside=x", "--peers=y"], "unrecognized arguments: --peers=y"),
                             (["parrots", "--beside=x"], "invalid choice: 'parrots'"),
                             (["kv", "--beside=x", "--quick"], "--quick: belongs to actors"),
+                            (["sdks", "--beside=x", "--only=rust"], "--only: sdks has cpp, go, python"),
                             (["actors", "--beside=x"], "this is no clone of a repository")):
             done = subprocess.run([sys.executable, PROGRAM, *words], capture_output=True, text=True, check=False,
                                   cwd=self.home, env={**os.environ, "GIT_CEILING_DIRECTORIES": str(self.home.parent)})

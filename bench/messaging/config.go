@@ -22,7 +22,8 @@ percent of one core. Each run's result is printed on stderr as it is measured.
 --quick             one run of 0.3 s, as a smoke test; compares with peers only if --peers is given
 --only=NAME[,NAME]  any of pubsub_1,pubsub_32,topic,appends,pool,actor,workflow,sleeping,feed,go,stall,tracing; or
                     stores,python, which run only if named, and which ./run bench overview prints as a table.
-                    sleeping is a node's memory with sleeping workflow runs, and feed compares a feed with tells
+                    sleeping is a node's memory with sleeping workflow runs, and feed compares a feed with tells.
+                    sets takes its orders from ./run bench sdks --beside=COMMIT
 --etcd=PATH         stores, python: the etcd server to compare with, or "off" (default: the one among the peers)
 --peers=DIR         the peers and the SDKs' programs (./run bench installs them in .troupe/peers)
 --programs=DIR      troupe-node and troupe-bench (default bazel-bin/apps)

@@ -97,21 +97,26 @@ func driverSide(name string, driver *process, servers []*process, call string, c
 	return side{name: name, servers: servers, clients: []*process{driver}, run: run}
 }
 
+// startCppAndGoLoads returns once the C++ driver has written the keys, which both loads use.
+func (b *bench) startCppAndGoLoads(ctx context.Context, cluster *troupeCluster) (*process, *keyLoad, error) {
+	driver, err := b.start("troupe-bench", filepath.Join(b.programs, "troupe-bench"),
+		append([]string{"client"}, cluster.endpoints...)...)
+	if err != nil {
+		return nil, nil, err
+	}
+	if _, err := driver.awaitReady(ctx); err != nil {
+		return nil, nil, err
+	}
+	load, err := newKeyLoad(cluster, 100_000)
+	return driver, load, err
+}
+
 func measureGoSDK(ctx context.Context, b *bench) error {
 	cluster, err := b.startTroupe(ctx, "troupe")
 	if err != nil {
 		return err
 	}
-	driver, err := b.start("troupe-bench", filepath.Join(b.programs, "troupe-bench"),
-		append([]string{"client"}, cluster.endpoints...)...)
-	if err != nil {
-		return err
-	}
-	// It writes the keys.
-	if _, err := driver.awaitReady(ctx); err != nil {
-		return err
-	}
-	load, err := newKeyLoad(cluster, 100_000)
+	driver, load, err := b.startCppAndGoLoads(ctx, cluster)
 	if err != nil {
 		return err
 	}

@@ -39,13 +39,14 @@ var messagingParts = []part{
 	{"tracing", measureTracing},
 }
 
-// These belong to ./run bench overview, so they run only if --only names them.
-var overviewParts = []part{
+// These belong to ./run bench overview and ./run bench sdks, so they run only if --only names them.
+var namedOnlyParts = []part{
 	{"stores", measureStores},
 	{"python", measurePythonKeys},
+	{"sets", serveSets},
 }
 
-var parts = slices.Concat(messagingParts, overviewParts)
+var parts = slices.Concat(messagingParts, namedOnlyParts)
 
 // bench is what a part works with.
 type bench struct {

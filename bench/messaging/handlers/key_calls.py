@@ -10,7 +10,6 @@ import random
 import sys
 from typing import Any
 
-import aetcd  # type: ignore[import-not-found,import-untyped,unused-ignore]
 import troupe  # type: ignore[import-not-found,unused-ignore]
 from timed_run import TimedRun
 
@@ -42,6 +41,9 @@ class Load:
             client = troupe.AsyncClient(endpoints, timeout=TIMEOUT_SECONDS)
             self._get, self._set = client.get, client.set
         else:
+            # Only this store needs the package.
+            import aetcd  # type: ignore[import-not-found,import-untyped,unused-ignore]
+
             host, port = endpoints[0].split(":")
             etcd = aetcd.Client(host, int(port), timeout=TIMEOUT_SECONDS)
             self._get, self._set = etcd.get, etcd.put

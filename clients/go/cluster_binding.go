@@ -89,7 +89,7 @@ func (b *clusterBinding) record(address string, latest clusterIdentity) (own, no
 			"restart the client if it should use that cluster"
 	}
 	own, b.id = b.id, latest.id
-	return own, "troupe: every endpoint now belongs to another cluster, which replaces this client's, so the client has moved"
+	return own, "troupe: this client has left its cluster, because every endpoint now belongs to the one that replaces it"
 }
 
 // boundStream tells the binding which cluster has answered or refused a stream.

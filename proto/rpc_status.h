@@ -73,10 +73,12 @@ inline std::optional<absl::Duration> RetryHintOf(const absl::Status& status) {
 inline constexpr char kNotAppliedUrl[] = "type.googleapis.com/troupe.kv.v1.NotApplied";
 
 // For the error of an attempt that has had no effect and will have none. Adds NotApplied to the two codes that would
-// leave this open, and leaves any other status as it is. Clients of release 0.3 read the same promise into any other
-// detail of an UNAVAILABLE, and into the words "nothing was done".
+// leave this open and to the refusal of a request ID that is in use, and leaves any other status as it is. Clients of
+// release 0.3 read the same promise into any other detail of an UNAVAILABLE, and into the words "nothing was done".
 inline absl::Status AsRefusal(absl::Status status) {
-  if (absl::IsUnavailable(status) || absl::IsResourceExhausted(status)) status.SetPayload(kNotAppliedUrl, absl::Cord());
+  if (absl::IsUnavailable(status) || absl::IsResourceExhausted(status) || absl::IsAlreadyExists(status)) {
+    status.SetPayload(kNotAppliedUrl, absl::Cord());
+  }
   return status;
 }
 

@@ -36,6 +36,7 @@ absl::StatusCode CodeOfReason(CallError::Reason reason) {
     case CallError::UPGRADE_NEEDED:
       return absl::StatusCode::kFailedPrecondition;
     case CallError::DUPLICATE:
+    case CallError::REQUEST_ID_IN_USE:
       return absl::StatusCode::kAlreadyExists;
     default:
       return absl::StatusCode::kUnknown;

@@ -215,6 +215,7 @@ void ClusterService::GetStatus(const cluster::v1::GetStatusRequest&, Duration ti
     AskForProblems(gathering, patience);
     AskForWarnings(gathering, patience);
     AskForStats(gathering, snapshot, patience);
+    if (snapshot.map.restoring) return;  // that is a problem, and not only a warning
     FindUnfinishedRestore(router_, snapshot.shards, patience,
                           [gathering](const Problem& warning) { gathering->AddWarning(warning); });
   });
@@ -278,6 +279,7 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
     status.set_nodes(status.nodes() + 1);
   }
   for (const Problem& outage : PlacementOutages(snapshot)) AddProblem(outage, status);
+  if (snapshot.map.restoring) AddProblem(RestoringProblem(), status);
   // Shards that do not serve are the worse problem, and have their own remedy.
   const std::optional<Problem> under_replication = UnderReplicationProblem(snapshot, replication);
   if (under_replication.has_value() && replication.serving_shards == snapshot.shards.size()) {

@@ -138,6 +138,7 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
   if (const auto split = ReportSplit(snapshot)) *report.mutable_split() = *split;
   for (cluster::v1::SpaceWait& wait : SpaceWaits(snapshot)) *report.add_space_waits() = std::move(wait);
   report.set_unpaced_catch_up(map.unpaced_catch_up);
+  report.set_restoring(map.restoring);
   report.set_mass_failure(snapshot.conditions.mass_failure);
   for (const ShardId shard : health.under_replicated) report.add_under_replicated_shards(shard);
   for (const raft::ReplicaId member : KnownMembers(map.groups.at(kMapShard))) {

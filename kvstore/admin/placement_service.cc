@@ -118,6 +118,8 @@ void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementR
     if (request.has_replication_factor()) status = SetReplicationFactor(map, request.replication_factor());
     if (status.ok() && request.has_paused()) status = SetPaused(map, request.paused());
     if (status.ok() && request.has_pace_catch_up()) status = SetCatchUpPacing(map, request.pace_catch_up());
+    if (status.ok() && request.has_restoring())
+      status = SetRestoring(map, request.restoring(), request.restored_from());
     if (status.ok() && request.has_shards()) status = SetWantedShards(map, request.shards());
     if (status.ok() && (request.has_shards() || request.has_auto_split()))
       status = SetAutoSplit(map, request.auto_split());
@@ -175,9 +177,17 @@ void PlacementService::ReadMap(Instant deadline, Done<ClusterMap> done) {
 }
 
 void PlacementService::Commit(ClusterMap before, ClusterMap after, Instant deadline, Done<ClusterMap> done) {
-  Done<ClusterMap> adopt = [this, deadline, done = std::move(done)](absl::StatusOr<ClusterMap> map) mutable {
+  std::vector<std::string> nodes = {cluster_.self().name};
+  // No node may serve once a restore writes, and all should when it has ended.
+  if (after.restoring || before.restoring) {
+    for (const swim::Member& member : cluster_.Members()) {
+      if (member.node.name != nodes.front()) nodes.push_back(member.node.name);
+    }
+  }
+  Done<ClusterMap> adopt = [this, deadline, nodes = std::move(nodes),
+                            done = std::move(done)](absl::StatusOr<ClusterMap> map) mutable {
     if (!map.ok()) return done(std::move(map));
-    Distribute(*map, {cluster_.self().name}, deadline,
+    Distribute(*map, nodes, deadline,
                [map, done = std::move(done)](const absl::Status&) mutable { done(std::move(map)); });
   };
   if (after == before) return adopt(std::move(after));

@@ -70,6 +70,13 @@ void UpdateRestoreMark(Router& router, const kv::v1::TrackActorRestoreRequest& r
       });
 }
 
+Problem RestoringProblem() {
+  return {.summary = "a restore is unfinished, so the cluster serves no data",
+          .remedy =
+              "unless the restore is still running, run `troupe restore DIR --again` with that backup; to serve "
+              "only what has been restored, run `troupe restore --abandon`"};
+}
+
 void FindUnfinishedRestore(Router& router, const StatesByShard& shards, Duration timeout,
                            std::function<void(const Problem&)> warn) {
   const ShardId shard = router.map().ShardOf(kRestoreMarkKey);

@@ -21,7 +21,10 @@ inline constexpr char kRestoreMarkKey[] = "restore";
 void UpdateRestoreMark(Router& router, const kv::v1::TrackActorRestoreRequest& request, Duration timeout,
                        Done<RestoreMark> done);
 
-// Calls `warn` if the row can be read and names an unfinished restore. `shards` has the states of all shards.
+// For ClusterMap::restoring.
+Problem RestoringProblem();
+// A restore into a cluster that is in use does not close it. Calls `warn` if the row can be read and names an
+// unfinished restore. `shards` has the states of all shards.
 void FindUnfinishedRestore(Router& router, const StatesByShard& shards, Duration timeout,
                            std::function<void(const Problem&)> warn);
 

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/cord.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -28,6 +29,7 @@ constexpr size_t kMaxFileBytes = 4096;
 constexpr size_t kMaxLineageBytes = 128 << 10;
 constexpr size_t kMaxPeers = 64;
 constexpr char kReplacedPrefix[] = "replaced-";
+constexpr char kNeedsInitPayload[] = "troupe/needs-init";
 // Release 0.1 wrote this text into STORE.
 constexpr char kLegacyStoreText[] = "A store was made in state/. Without it, it has been lost.\n";
 
@@ -119,14 +121,8 @@ std::string ReadLineage(const std::string& path) {
   return parts.first == ChecksumText(parts.second) ? parts.second : "";
 }
 
-// Takes the directory's lock, and returns its descriptor; the error says who has the lock.
-absl::StatusOr<int> Lock(const std::string& directory) {
-  const std::string path = directory + "/LOCK";
-  file::Descriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (file.get() < 0) return ErrnoError(errno, absl::StrCat("open ", path));
-  if (flock(file.get(), LOCK_EX | LOCK_NB) == 0) return file.Release();
-  if (errno != EWOULDBLOCK) return ErrnoError(errno, absl::StrCat("lock ", path));
-  std::string owner = "another process";
+// NODE says more about the owner than the kernel does, and also about one in another container.
+absl::Status InUseError(const std::string& directory, std::string owner) {
   const std::string node_path = directory + "/NODE";
   if (absl::StatusOr<std::string> text = ReadFile(node_path); text.ok()) {
     if (absl::StatusOr<NodeFile> node = ParseNodeFile(node_path, *text); node.ok()) {
@@ -135,6 +131,24 @@ absl::StatusOr<int> Lock(const std::string& directory) {
   }
   return absl::FailedPreconditionError(
       absl::StrCat(directory, " is in use by ", owner, "\n  stop it, or give this node another --data-dir"));
+}
+
+// Locks the file LOCK, and returns its descriptor.
+absl::StatusOr<int> Lock(const std::string& directory) {
+  const std::string path = directory + "/LOCK";
+  file::Descriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (file.get() < 0) return ErrnoError(errno, absl::StrCat("open ", path));
+  if (flock(file.get(), LOCK_EX | LOCK_NB) == 0) return file.Release();
+  return errno == EWOULDBLOCK ? InUseError(directory, "another process") : ErrnoError(errno, "lock " + path);
+}
+
+absl::Status NeedsInitError(const std::string& directory) {
+  absl::Status error = absl::FailedPreconditionError(absl::StrCat(
+      directory, " has no data, and a node that listens beyond loopback creates no cluster by itself",
+      "\n  if this node has run before, mount its volume; to join a cluster, add --join",
+      "\n  to create a cluster of one node, run `troupe-node init` once, with the same flags and as the same user"));
+  error.SetPayload(kNeedsInitPayload, absl::Cord());
+  return error;
 }
 
 absl::Status CheckOptions(const DataDirOptions& options) {
@@ -189,6 +203,8 @@ absl::Status MoveContentsAside(const std::filesystem::path& volume, const std::s
 
 }  // namespace
 
+bool NeedsInit(const absl::Status& error) { return error.GetPayload(kNeedsInitPayload).has_value(); }
+
 bool OthersMayHaveCopies(const std::vector<std::string>& peers, bool join) {
   return peers.empty() ? join : peers.size() >= 2;
 }
@@ -199,6 +215,27 @@ absl::Status NobodyHasCopiesError(const absl::Status& why) {
       absl::StrCat(damage,
                    "\n  --reinitialize needs other nodes that have replicas, and none is known: put the directory back "
                    "as it was; or keep it, name them with --join and give this node another, empty --data-dir"));
+}
+
+absl::Status DataDir::LockDirectories() {
+  const absl::Status locked = directory_locks_.Lock(path_);
+  if (absl::IsAborted(locked)) return InUseError(path_, std::string(locked.message()));
+  return locked.ok() ? LockStores() : locked;
+}
+
+absl::Status DataDir::LockStores() {
+  for (const std::string& store : {path_ + "/log", path_ + "/state"}) {
+    absl::Status locked = directory_locks_.Lock(store);
+    if (absl::IsAborted(locked)) {
+      std::error_code error;
+      return absl::FailedPreconditionError(
+          absl::StrCat(store, " is in use by ", locked.message(), "\n  it leads to ",
+                       std::filesystem::canonical(store, error).string(),
+                       ", which is another node's store: correct the link or the mount"));
+    }
+    if (!locked.ok()) return locked;
+  }
+  return absl::OkStatus();
 }
 
 void DataDir::GuardWith(std::shared_ptr<FileGuard> guard) {
@@ -261,7 +298,12 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
   while (dir->path_.size() > 1 && dir->path_.back() == '/') dir->path_.pop_back();
   const std::string node_path = dir->node_path();
 
+  const bool needs_init = options.bootstrap == DataDirOptions::Bootstrap::kNever;
+  // The path may be below a mount point, so nothing is created there.
+  if (needs_init && !options.join && !Exists(dir->path_)) return NeedsInitError(dir->path_);
   if (absl::Status status = MakeDirectories(dir->path_); !status.ok()) return status;
+  // This comes before any error that advises --reinitialize, which would move another process's files.
+  if (absl::Status status = dir->LockDirectories(); !status.ok()) return status;
   // A directory that is not ours is left as it is, without even a LOCK. (When a LOCK is there, another process may be
   // founding the directory right now.)
   absl::Status empty = ExplainIfUnreplicated(dir->path_, CheckEmpty(dir->path_));
@@ -283,6 +325,11 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
   const std::vector<std::string> peers = ReadPeers(dir->path_ + "/PEERS");
   if (replace && !OthersMayHaveCopies(peers, options.join)) return NobodyHasCopiesError(found.status());
   NodeFile node = replace ? NodeFile() : *std::move(found);
+  if (options.bootstrap == DataDirOptions::Bootstrap::kAlways && !(node.cluster_id.empty() && peers.empty())) {
+    return absl::FailedPreconditionError(absl::StrCat(dir->path_, " belongs to a cluster already, and was not changed",
+                                                      "\n  start the node without `init`"));
+  }
+  dir->founded_ = node.founder && node.generation == 1 && !dir->store_made();
   // A directory without a cluster is as good as new: maybe the cluster refused the node's name, which may change now.
   if (node.cluster_id.empty()) {
     dir->founded_ = true;
@@ -294,6 +341,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
                        " is empty, and --reinitialize gets data from other nodes\n  name them with --join; to "
                        "bootstrap a new cluster, leave --reinitialize out"));
     }
+    if (node.founder && needs_init) return NeedsInitError(dir->path_);
     if (node.founder && dir->store_made()) {
       // The node has waited to join, with an empty store. Without the marker, that store now gets the shards.
       if (absl::Status status = dir->Remove(dir->path_ + "/STORE"); !status.ok()) return status;
@@ -335,9 +383,12 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::OpenStopped(const std::string&
   std::unique_ptr<DataDir> dir(new DataDir());
   dir->path_ = path;
   while (dir->path_.size() > 1 && dir->path_.back() == '/') dir->path_.pop_back();
+  const absl::Status locked = dir->LockDirectories();
+  if (absl::IsFailedPrecondition(locked)) return with_remedy(locked, "stop that process first");
   if (absl::Status read = ReadFile(dir->node_path()).status(); !read.ok()) {
     return with_remedy(read, "name the --data-dir of a node, and run this as the node's user");
   }
+  if (!locked.ok()) return locked;
   const absl::StatusOr<int> lock = Lock(dir->path_);
   if (absl::IsFailedPrecondition(lock.status())) return with_remedy(lock.status(), "stop that process first");
   if (!lock.ok()) return lock.status();

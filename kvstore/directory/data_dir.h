@@ -1,11 +1,11 @@
-// A node's data directory: the identity of its owner, and the lock that keeps a second process out.
+// A node's data directory: the identity of its owner, and the locks that keep a second process out.
 //
 //   NODE    the owner's identity, for people and programs: format, ids, name, role, generation, pid, start
 //   PEERS   up to 64 addresses of other nodes, a line each: a hint for the next start
 //   LINEAGE what tells a copied or rolled-back directory (cluster/membership/lineage.h), after a line with its checksum
 //           (a LineageFile with the last 32 processes and 256 storage nodes; ignored if damaged or of another cluster)
 //   PROMISE the node IDs of the last promise in the election of --bootstrap-expect, a line each
-//   LOCK    locked (flock) while a process uses the directory; the system releases the lock when the process exits
+//   LOCK    locked (flock) while a process uses the directory, for earlier releases, which lack directory_locks.h
 //   STORE   exists since the store was first made
 //   PROBATION exists while the cluster that this node bootstrapped is new (server/runtime/probation_file.h)
 //   RECOVERY  the RecoveryPlan that is being applied, in JSON (recovery/survivor.h)
@@ -35,6 +35,7 @@
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
 #include "cluster/node_identity.h"
+#include "kvstore/directory/directory_locks.h"
 #include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe {
@@ -48,7 +49,17 @@ bool OthersMayHaveCopies(const std::vector<std::string>& peers, bool join);
 // and then advises --replace-copy.
 absl::Status NobodyHasCopiesError(const absl::Status& why);
 
+// Whether DataDir::Open has refused to create a cluster, because of Bootstrap::kNever.
+bool NeedsInit(const absl::Status& error);
+
 struct DataDirOptions {
+  // When a node that has no cluster, and joins none, creates one.
+  enum class Bootstrap : uint8_t {
+    kIfEmpty,
+    kNever,   // an empty directory may be the mount point of a volume that is missing
+    kAlways,  // a directory that has a cluster is refused
+  };
+
   std::string path;
   // The name is not empty, and printable ASCII without '"' and '\'.
   std::string node_name;
@@ -64,6 +75,7 @@ struct DataDirOptions {
   bool replace_damaged = false;
   // Whether this process has opened the directory before, so that its start is already counted in the generation.
   bool reopen = false;
+  Bootstrap bootstrap = Bootstrap::kIfEmpty;
 };
 
 // DataDir is thread-safe.
@@ -103,7 +115,7 @@ class DataDir final : public NodeMemory {
   // The addresses that were saved last. Lines that hold no address are left out.
   const std::vector<std::string>& peers() const { return opened_peers_; }
 
-  // Whether this Open founded the directory.
+  // Whether this Open founded the directory, or is the first after `troupe-node init`.
   bool founded() const { return founded_; }
 
   // Whether the directory is one of release 0.1. Open has then left NODE unchanged, and the node must not run before
@@ -115,6 +127,9 @@ class DataDir final : public NodeMemory {
   uint32_t format() const;
   // Durably raises the format, after which older releases refuse the directory. Never lowers it.
   absl::Status RaiseFormat(uint32_t format);
+
+  // Open locks the stores that exist. Call this after creating one. Only for the start, like SaveAsCurrentFormat.
+  absl::Status LockStores();
 
   // Whether a store has ever been made in log/ and state/. MarkStoreMade records that durably; from then on, a store
   // that is not there has been lost.
@@ -162,6 +177,8 @@ class DataDir final : public NodeMemory {
 
  private:
   DataDir() = default;
+  // Locks the directory and its stores, and changes no file.
+  absl::Status LockDirectories();
   std::string node_path() const { return path_ + "/NODE"; }
 
   // Open sets these, and nothing changes them later.
@@ -171,7 +188,8 @@ class DataDir final : public NodeMemory {
   std::vector<std::string> opened_peers_;
   std::string opened_lineage_;
   bool founded_ = false;
-  int lock_ = -1;
+  DirectoryLocks directory_locks_;
+  int lock_ = -1;                     // of LOCK
   std::shared_ptr<FileGuard> guard_;  // null until GuardWith
 
   mutable Mutex saving_;

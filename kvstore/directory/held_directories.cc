@@ -49,8 +49,11 @@ absl::Status RestoreDirectory(const std::string& path, const file::Descriptor& h
     return absl::FailedPreconditionError(path + " was deleted, and another directory is in its place");
   }
   const file::Descriptor made = OpenDirectory(path);
-  if (made.get() < 0 || dup3(made.get(), held.get(), O_CLOEXEC) < 0)
-    return data_dir_io::ErrnoError(errno, "open " + path);
+  if (made.get() < 0) return data_dir_io::ErrnoError(errno, "open " + path);
+  // The lock of DirectoryLocks was on the deleted directory.
+  if (flock(made.get(), LOCK_EX | LOCK_NB) != 0)
+    return absl::FailedPreconditionError("another process has locked " + path);
+  if (dup3(made.get(), held.get(), O_CLOEXEC) < 0) return data_dir_io::ErrnoError(errno, "open " + path);
   return absl::OkStatus();
 }
 

@@ -96,8 +96,12 @@ inline constexpr uint32_t kCommitWaitVersion = 15;
 inline constexpr uint32_t kThrottleVersion = 15;
 // Feeds from durable topics to actors.
 inline constexpr uint32_t kFeedsVersion = 15;
+// Release 0.8. A shard stores the fingerprint of each write with its answer.
+inline constexpr uint32_t kFingerprintVersion = 16;
+// The cluster map says whether a restore is unfinished, and which cluster a finished one has replaced.
+inline constexpr uint32_t kRestoreGuardVersion = 16;
 // The version at which new clusters start.
-inline constexpr uint32_t kNewestClusterVersion = 15;
+inline constexpr uint32_t kNewestClusterVersion = 16;
 
 // FAILED_PRECONDITION unless `what` is possible at the version `current`.
 inline absl::Status RequireVersion(uint32_t current, uint32_t needed, absl::string_view what) {

@@ -1,5 +1,8 @@
 // Names writes, so that a write which is sent twice is done once: whoever sends it again sends the same id. A shard
 // remembers what it answered (replica/answered_requests.h).
+//
+// Copies of a client, as after a fork, send the same IDs. So an answer is stored with the fingerprint of its write, and
+// another write under that ID is refused.
 #ifndef TROUPE_KVSTORE_KEYSPACE_REQUEST_ID_H_
 #define TROUPE_KVSTORE_KEYSPACE_REQUEST_ID_H_
 
@@ -22,6 +25,17 @@ struct ClientId {
   auto operator<=>(const ClientId&) const = default;
 };
 
+// A hash of what a write does, and of its nonce.
+struct Fingerprint {
+  static Fingerprint OfHash(uint64_t hash) { return {hash | 1}; }
+
+  // Without a fingerprint, the ID alone counts. So a retry is recognized across the upgrade that brought fingerprints.
+  bool MayEqual(Fingerprint other) const { return bits == 0 || other.bits == 0 || bits == other.bits; }
+  bool operator==(const Fingerprint&) const = default;
+
+  uint64_t bits = 0;  // 0 for none
+};
+
 struct RequestId {
   // A client may have so many writes under way. What a shard remembers of one client is bounded by this.
   static constexpr uint64_t kWindow = 1024;
@@ -29,6 +43,8 @@ struct RequestId {
   ClientId client;
   uint64_t sequence = 0;       // counts the client's writes from 1 on; 0 if the write has no id
   uint64_t first_unacked = 0;  // the client has the answers of all writes before this one
+  // Set by the node that receives a client's write. A node's own IDs are never shared, and have none.
+  Fingerprint fingerprint = {};
 
   bool given() const { return sequence != 0; }
   bool operator==(const RequestId&) const = default;

@@ -12,8 +12,8 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/lease_listing.h"
 #include "kvstore/leases/shard_scan.h"
-#include "kvstore/service/kv_wire.h"
 #include "kvstore/service/replan.h"
+#include "kvstore/service/request_identity.h"
 #include "proto/rpc_status.h"
 
 namespace troupe::leases {
@@ -65,22 +65,21 @@ absl::Status LeaseCalls::CheckCall(uint64_t lease) const {
   return absl::InvalidArgumentError("a lease's ID is from 1 to 2^63 - 1; use one that Grant returned");
 }
 
-// A retry must reach the same home shard, through any node, to be recognized there.
-uint64_t LeaseCalls::NewLeaseId(const RequestId& id) {
-  if (!id.given()) return 1 + random_.Below(kMaxLeaseId);
-  return 1 + Random(id.sequence).Split(EncodeClientId(id.client) + table_.cluster_id()).Below(kMaxLeaseId);
+// A retry must reach the same home shard, through any node, to be recognized there. The nonce keeps a copy of the
+// client from getting the ID of a lease that has ended.
+uint64_t LeaseCalls::NewLeaseId(const kv::v1::RequestId* id) {
+  if (id == nullptr) return 1 + random_.Below(kMaxLeaseId);
+  return 1 + Random(id->sequence() ^ id->nonce()).Split(id->client() + table_.cluster_id()).Below(kMaxLeaseId);
 }
 
 Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest request, Instant deadline) {
-  const absl::StatusOr<RequestId> id = RequestIdOf(request.has_request_id() ? &request.request_id() : nullptr);
   absl::Status valid = CheckGrant(request);
-  valid.Update(id.status());
   valid.Update(CheckSupported());
   if (!valid.ok()) co_return valid;
-  const uint64_t lease = NewLeaseId(*id);
+  const uint64_t lease = NewLeaseId(IdIn(request));
   const LeaseTerms terms{request.ttl_ms(), request.owner(), table_.cluster_id()};
   WriteKeys grant = OneWrite(StampedLease(lease, terms, Condition::IfAbsent()));
-  grant.id = *id;
+  if (absl::Status identified = IdentifyWrite(IdIn(request), grant); !identified.ok()) co_return identified;
   const absl::StatusOr<std::vector<WriteOutcome>> outcomes =
       co_await table_.router().Write(std::move(grant), deadline - table_.Now());
   if (!outcomes.ok()) co_return outcomes.status();

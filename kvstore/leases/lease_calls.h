@@ -34,7 +34,7 @@ class LeaseCalls {
   // Deletes the lease row, and reads the first page of shard records. kNotFound if the lease has ended, and
   // kPermissionDenied if it is another owner's.
   Task<LeaseTable::WrittenAndScanned> End(uint64_t lease, std::string owner, Instant deadline) const;
-  uint64_t NewLeaseId(const RequestId& id);
+  uint64_t NewLeaseId(const kv::v1::RequestId* id);
   Task<absl::Status> SetKeys(ShardMap map, uint64_t lease, kv::v1::DescribeLeaseResponse& response,
                              Instant deadline) const;
 

@@ -59,12 +59,12 @@ struct CallTimes {
   Instant wait_until;  // leaves time to read the queue once more
 };
 
-// The lease, a hash of the lock's name, and the request ID.
-using JoinId = std::tuple<uint64_t, size_t, std::string, uint64_t>;
+// The lease, a hash of the lock's name, and the request ID with its nonce.
+using JoinId = std::tuple<uint64_t, size_t, std::string, uint64_t, uint64_t>;
 
 JoinId JoinIdOf(const kv::v1::AcquireLockRequest& request) {
   return {request.lease(), std::hash<std::string>()(request.name()), request.request_id().client(),
-          request.request_id().sequence()};
+          request.request_id().sequence(), request.request_id().nonce()};
 }
 
 // The number of entries before the lease's, or of all if it has none.

@@ -149,6 +149,8 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     row.set_split_phase(static_cast<uint32_t>(map.split_phase));
     row.set_split_attempt(map.split_attempt);
     row.set_unpaced_catch_up(map.unpaced_catch_up);
+    row.set_restoring(map.restoring);
+    row.set_origin(map.origin);
   }
   std::string bytes(1, legacy ? kLegacyRow : kVersionedRow);
   (void)row.AppendToString(&bytes);
@@ -180,6 +182,8 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
     map.split_phase = static_cast<ClusterMap::SplitPhase>(row.split_phase());
     map.split_attempt = row.split_attempt();
     map.unpaced_catch_up = row.unpaced_catch_up();
+    map.restoring = row.restoring();
+    map.origin = row.origin();
   }
   for (const auto& node : row.nodes()) {
     if (node.state() > static_cast<uint32_t>(ClusterMap::NodeState::kRemoved)) return damaged;

@@ -118,6 +118,9 @@ struct ClusterMap {
   SplitPhase split_phase = SplitPhase::kOrdered;
   uint32_t split_attempt = 0;     // as AppliedPoint::split_attempt of the lowest shard, when it last reported
   bool unpaced_catch_up = false;  // whether writes never wait for a follower that is catching up
+  bool restoring = false;         // whether a restore is unfinished, so that applications are turned away
+  // The ID of the cluster that this one was restored or recovered from, or empty. Its clients may move to this one.
+  std::string origin = {};
 
   // 0 for the empty map.
   int shards() const { return groups.empty() ? 0 : static_cast<int>(groups.size()) - 1; }

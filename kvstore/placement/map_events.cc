@@ -49,6 +49,10 @@ std::vector<NodeEvent> DescribeMapChange(const ClusterMap& before, const Cluster
   if (after.auto_split != before.auto_split) {
     add("cluster", after.auto_split ? "splits shards automatically" : "no longer splits shards automatically");
   }
+  if (after.restoring != before.restoring) {
+    add("cluster",
+        after.restoring ? "turns applications away until its restore has finished" : "serves again after a restore");
+  }
   if (after.unpaced_catch_up != before.unpaced_catch_up) {
     add("cluster", after.unpaced_catch_up ? "no longer slows writes for replicas that are catching up"
                                           : "slows writes for replicas that are catching up");

@@ -4,12 +4,15 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/placement/split_policy.h"
 
 namespace troupe {
 namespace {
+
+constexpr size_t kMaxOriginBytes = 64;
 
 using MapNodeState = ClusterMap::NodeState;
 
@@ -152,6 +155,18 @@ absl::Status SetCatchUpPacing(ClusterMap& map, bool on) {
     if (!ready.ok()) return ready;
   }
   map.unpaced_catch_up = !on;
+  return absl::OkStatus();
+}
+
+absl::Status SetRestoring(ClusterMap& map, bool restoring, const std::string& origin) {
+  // Nodes send the origin in a header.
+  if (origin.size() > kMaxOriginBytes || !std::ranges::all_of(origin, absl::ascii_isxdigit)) {
+    return absl::InvalidArgumentError("restored_from must be the ID of a cluster, in hexadecimal digits");
+  }
+  absl::Status ready = RequireVersion(map.version, kRestoreGuardVersion, "closing a cluster for a restore");
+  if (!ready.ok()) return ready;
+  map.restoring = restoring;
+  if (!origin.empty()) map.origin = origin;
   return absl::OkStatus();
 }
 

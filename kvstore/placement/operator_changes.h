@@ -25,6 +25,8 @@ absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
 // is refused below cluster version 15.
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards);
 absl::Status SetCatchUpPacing(ClusterMap& map, bool on);
+// An empty `origin` keeps the present one.
+absl::Status SetRestoring(ClusterMap& map, bool restoring, const std::string& origin);
 // Turning it off drops the splits that are only planned.
 absl::Status SetAutoSplit(ClusterMap& map, bool on);
 // Plans the splits that the policy wants for so much data, if it is on and not paused. Unless `max_shards` is

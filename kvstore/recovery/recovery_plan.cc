@@ -175,7 +175,9 @@ absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& rep
                  .replication_factor = old.replication_factor,
                  .paused = old.paused,
                  .last_node_number = old.last_node_number,
-                 .auto_split = old.auto_split};
+                 .auto_split = old.auto_split,
+                 .restoring = old.restoring,
+                 .origin = reports.front().cluster_id()};
   // Both counts stay 0 in a cluster that has never ordered a split.
   if (old.wanted_shards != 0 || shards.size() > shards.founding()) {
     map.founding_shards = shards.founding();

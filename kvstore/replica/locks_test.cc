@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/test_parts.h"
 #include "kvstore/storage/rows.h"
@@ -243,7 +244,7 @@ TEST_F(ShardLocksTest, OnlyTheLogRaisesTheLimitOfIntents) {
   for (int i = 1; i < 8; ++i) ASSERT_EQ(Progress(large(i)), TxnProgress::kLocked);
   EXPECT_EQ(Progress(large(8)), TxnProgress::kBusy);
   host_.scale = {};
-  Commit(EncodeCommand(clock_, {}, /*scales_limits=*/true));
+  Commit(EncodeCommand(clock_, {}, kSplitVersion));
   EXPECT_EQ(Progress(large(8)), TxnProgress::kLocked) << "also for a leader that has not heard of the upgrade";
   EXPECT_TRUE(DecodeApplied(EncodeApplied(state_.applied())).value().scaled_limits);
 }

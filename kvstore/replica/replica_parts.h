@@ -34,7 +34,7 @@ namespace troupe {
 
 struct Replica::Parts {
   Parts(ShardId shard, SlotRange slots, const ReplicaHost& host)
-      : proposals(shard, host.tracer, host.scale, host.scales_replicated_limits.get()),
+      : proposals(shard, host.tracer, host.scale, shard == kMapShard ? nullptr : &host.map->cluster_version),
         reads(shard, host.scale),
         state(shard, slots, host),
         parked(shard, host, state, proposals),

@@ -296,7 +296,8 @@ void ShardStateMachine::ApplyOperations(const LogCommand& command) {
 ShardStateMachine::Answer ShardStateMachine::AnswerRequest(WriteKeys& request, AnsweredRequests::Entry entry) {
   const bool is_lock = request.Is(TxnPart::Phase::kLock);
   if (request.part != nullptr && !is_lock) return EndAttempt(*request.part, entry);
-  // A retried request must not take effect twice, so it gets the outcomes that Find puts into `answer`.
+  // A retried request must not take effect twice, so it gets the outcomes that Find puts into `answer`. If the ID is
+  // in use by another write, there are none, and ProposalQueue makes that a refusal.
   Answer answer(std::in_place);
   if (request.id.given() && answered_.Find(request.id, entry.clock, *answer) != AnsweredRequests::Known::kNew)
     return answer;

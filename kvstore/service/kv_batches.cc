@@ -13,6 +13,7 @@
 #include "kvstore/service/batch_admission.h"
 #include "kvstore/service/kv_service.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/request_identity.h"
 #include "kvstore/service/scan_table.h"
 
 namespace troupe {
@@ -103,9 +104,7 @@ void ReadSeparately(Router& router, const ReadConsistency& consistency, const kv
 
 absl::StatusOr<WriteKeys> WritesOf(const kv::v1::BatchWriteRequest& request) {
   if (absl::Status valid = CheckBatch(request.writes_size()); !valid.ok()) return valid;
-  absl::StatusOr<RequestId> id = RequestIdOf(request.has_request_id() ? &request.request_id() : nullptr);
-  if (!id.ok()) return id.status();
-  WriteKeys writes{.all_or_none = !request.not_atomic(), .id = *id};
+  WriteKeys writes{.all_or_none = !request.not_atomic()};
   size_t bytes = 0;
   for (const kv::v1::BatchWriteRequest::Write& from : request.writes()) {
     absl::StatusOr<Condition> condition = from.has_condition() ? ConditionOf(from.condition()) : Condition();
@@ -118,6 +117,7 @@ absl::StatusOr<WriteKeys> WritesOf(const kv::v1::BatchWriteRequest& request) {
     write.ttl_ms = from.ttl_ms();
     write.condition = *std::move(condition);
   }
+  if (absl::Status identified = IdentifyWrite(IdIn(request), writes); !identified.ok()) return identified;
   if (bytes <= kMaxPageBytes) return writes;
   return absl::InvalidArgumentError(
       absl::StrCat("the batch has ", bytes, " bytes of keys and values; at most ", kMaxPageBytes, " are allowed"));

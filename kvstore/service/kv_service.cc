@@ -18,6 +18,7 @@
 #include "kvstore/service/delete_range.h"
 #include "kvstore/service/kv_wire.h"
 #include "kvstore/service/list_token.h"
+#include "kvstore/service/request_identity.h"
 #include "kvstore/service/txn_wire.h"
 
 namespace troupe {
@@ -33,11 +34,6 @@ absl::Status CheckInitialTtl(const kv::v1::IncrementRequest& request, const Rout
   if (request.ttl_ms() == 0) return absl::OkStatus();
   if (absl::Status valid = ValidateWrite(request.key(), {}, request.ttl_ms(), Condition()); !valid.ok()) return valid;
   return router.CheckClusterVersion(kScaleOutVersion, "an increment with a TTL");
-}
-
-template <typename Request>
-const kv::v1::RequestId* IdIn(const Request& request) {
-  return request.has_request_id() ? &request.request_id() : nullptr;
 }
 
 absl::StatusOr<kv::v1::GetResponse> GetResponseOf(const std::string& key, KeyReading& reading) {
@@ -175,13 +171,11 @@ void KvService::WriteOne(WriteKey write, const kv::v1::RequestId* id, Duration t
       ValidateWrite(write.key, write.value ? *write.value : std::string_view(), write.ttl_ms, write.condition);
   valid.Update(CheckLeaseAndTtl(write.lease, write.ttl_ms));
   if (!valid.ok()) return done(valid);
-  absl::StatusOr<RequestId> request_id = RequestIdOf(id);
-  if (!request_id.ok()) return done(request_id.status());
   // An error message needs the write, but not its value.
   std::optional<std::string> value = std::exchange(write.value, std::nullopt);
   WriteKeys request = OneWrite(write);
   request.writes.front().value = std::move(value);
-  request.id = *request_id;
+  if (absl::Status identified = IdentifyWrite(id, request); !identified.ok()) return done(identified);
   const bool attaches = write.lease != 0;
   auto finish = [&router = router_, write = std::move(write),
                  done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {

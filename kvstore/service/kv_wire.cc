@@ -15,8 +15,6 @@
 namespace troupe {
 namespace {
 
-constexpr size_t kClientIdBytes = 16;
-
 absl::Status WithKeyState(absl::Status status, const kv::v1::KeyState& state) {
   status.SetPayload(kKeyStateUrl, absl::Cord(state.SerializeAsString()));
   return status;
@@ -82,23 +80,6 @@ absl::StatusOr<Condition> ConditionOf(const kv::v1::Condition& condition) {
       break;
   }
   return absl::InvalidArgumentError("the condition is empty; set one of exists, version, value, or leave it out");
-}
-
-absl::StatusOr<RequestId> RequestIdOf(const kv::v1::RequestId* id) {
-  if (id == nullptr) return RequestId();
-  if (id->client().size() != kClientIdBytes) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("request_id.client has ", id->client().size(), " bytes, and must have ", kClientIdBytes));
-  }
-  if (id->first_unacked() == 0 || id->first_unacked() > id->sequence()) {
-    return absl::InvalidArgumentError("request_id's sequence must be at least 1, and not below first_unacked");
-  }
-  if (id->sequence() - id->first_unacked() >= RequestId::kWindow) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "write ", id->sequence(), " of this client comes too early: it still waits for the answer of write ",
-        id->first_unacked(), ", and at most ", RequestId::kWindow, " may be in flight"));
-  }
-  return RequestId{DecodeClientId(id->client()), id->sequence(), id->first_unacked()};
 }
 
 kv::v1::KeyState KeyStateOf(const std::optional<Record>& record, size_t value_bytes, ShardId shard, uint64_t revision) {

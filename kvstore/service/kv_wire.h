@@ -20,8 +20,6 @@ absl::Status CheckPrefix(const std::string& prefix);
 // Checks the bounds' sizes, and that the cluster can scan the range.
 absl::StatusOr<ScanRange> ScanRangeOf(const kv::v1::KeyRange& range, const Router& router);
 absl::StatusOr<Condition> ConditionOf(const kv::v1::Condition& condition);
-// `id` may be null: the request has none.
-absl::StatusOr<RequestId> RequestIdOf(const kv::v1::RequestId* id);
 
 // The result is good for `map` and all later ones.
 absl::StatusOr<ReadConsistency> ConsistencyOf(const kv::v1::Consistency& consistency, const ShardMap& map);

@@ -11,10 +11,15 @@ absl::Status SplitAfterUnknownOutcome() {
   return error;
 }
 
+absl::Status IdInUseAfterUnknownOutcome() {
+  return absl::UnknownError("a copy of the client has used the request ID before a retry; the outcome is not known");
+}
+
 absl::Status KeepUnknownOutcome(const absl::Status& earlier, absl::Status error) {
   if (!absl::IsUnknown(earlier)) return error;
   if (IsSplit(error)) return earlier;
   if (absl::IsDeadlineExceeded(error)) return absl::DeadlineExceededError(earlier.message());
+  if (absl::IsAlreadyExists(error)) return IdInUseAfterUnknownOutcome();
   // These speak only of the last pass. Any other error is the answer to the request itself.
   const bool refused = absl::IsUnavailable(error) || absl::IsResourceExhausted(error) || absl::IsInvalidArgument(error);
   return refused ? absl::UnknownError(earlier.message()) : std::move(error);

@@ -29,6 +29,9 @@ class Router;
 
 // A SplitError for a write of which an earlier attempt may have had an effect. Its code is kUnknown.
 absl::Status SplitAfterUnknownOutcome();
+// Stands for the refusal of a request ID that is in use, if an earlier attempt may have had an effect. The refusal
+// would make the client send the write under a new ID. Its code is kUnknown.
+absl::Status IdInUseAfterUnknownOutcome();
 // Returns `error`, unless that would deny an effect which the `earlier` pass may have had.
 absl::Status KeepUnknownOutcome(const absl::Status& earlier, absl::Status error);
 

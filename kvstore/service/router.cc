@@ -124,6 +124,12 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
  private:
   bool MaybeDone() const { return attempts_.MayHaveTakenEffect(); }
 
+  // Unlike a Lock, which has no effect until its coordinator commits it.
+  bool WritesAtOnce() const {
+    if constexpr (std::is_same_v<M, WriteKeys>) return message_.part == nullptr;
+    return false;
+  }
+
   // Such a request has one try at a time, and the next only after a refusal.
   bool AtMostOnce() const {
     if constexpr (std::is_same_v<M, ListenerCall>) return message_.writes && !message_.repeatable;
@@ -196,8 +202,10 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
         (hurried || (std::is_same_v<M, WriteKeys> && MaybeDone())) && absl::IsResourceExhausted(status);
     if (!refused && !unknown && !refused_again) {
       // A try that another thread begins just now could still carry out the write.
-      if (attempts_.CloseAfter(number)) Answer(std::move(outcome));
-      return;
+      if (!attempts_.CloseAfter(number)) return;
+      // An earlier try may have been applied before a copy of the client acknowledged the ID.
+      if (absl::IsAlreadyExists(status) && WritesAtOnce() && MaybeDone()) return Answer(IdInUseAfterUnknownOutcome());
+      return Answer(std::move(outcome));
     }
     if (refused_again || router_.executor().Now() >= last_redirect_) return TryLater(number, status);
     tried.nodes.push_back(NodeOf(target.replica));

@@ -39,7 +39,8 @@ namespace troupe {
 //   Limits:   the budget's listings at once, each with up to 4 MiB of keys and small values, and a page;
 //             1,024 more listings wait, and any beyond those get kResourceExhausted.
 //   Errors:   every future ends by its timeout. kUnavailable says that nobody served the shard; nothing was done. With
-//             it comes a NoQuorum (kv.proto) if too few copies can be reached.
+//             it comes a NoQuorum (kv.proto) if too few copies can be reached. kAlreadyExists says that no try of a
+//             write was applied, because its request ID is in use.
 //   Lifetime: cluster and routes must outlive the router, and the futures that it gives.
 class Router {
  public:

@@ -10,6 +10,7 @@
 #include "kvstore/keyspace/validation.h"
 #include "kvstore/replica/commands/transaction.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/request_identity.h"
 #include "kvstore/service/txn_writer.h"
 
 namespace troupe {
@@ -126,14 +127,13 @@ absl::StatusOr<WriteKeys> TransactionOf(const TxnRequest& request) {
     return absl::InvalidArgumentError(
         absl::StrCat("a transaction has 1 to ", kMaxTxnSteps, " comparisons and operations, not ", count));
   }
-  const absl::StatusOr<RequestId> id = RequestIdOf(request.has_request_id() ? &request.request_id() : nullptr);
-  if (!id.ok()) return id.status();
-  WriteKeys transaction{.id = *id};
+  WriteKeys transaction;
   transaction.writes.reserve(static_cast<size_t>(count));
   absl::Status valid = AddSteps(request.compare(), TxnStep::Role::kCompare, transaction.writes);
   if (valid.ok()) valid = AddSteps(request.success(), TxnStep::Role::kOnSuccess, transaction.writes);
   if (valid.ok()) valid = AddSteps(request.failure(), TxnStep::Role::kOnFailure, transaction.writes);
   if (valid.ok()) valid = CheckSteps(transaction);
+  if (valid.ok()) valid = IdentifyWrite(IdIn(request), transaction);
   if (!valid.ok()) return valid;
   return transaction;
 }

@@ -40,6 +40,8 @@ void Routes::SetMap(ClusterMap map) {
   const bool is_ahead = before.founding() == published.founding() && before.size() > published.size();
   if (!is_ahead) counts_ = ShardCounts{published.founding(), published.size()};
   knows_shards_ = true;
+  restoring_ = map_->restoring;
+  has_origin_ = !map_->origin.empty();
   ++epoch_;
   lock.Unlock();
   AnnounceSplits(before, published);

@@ -40,6 +40,9 @@ class Routes {
   // Never null. Unlike map(), it copies nothing.
   std::shared_ptr<const ClusterMap> shared_map() const;
   ClusterMap map() const { return *shared_map(); }
+  // As in ClusterMap. Every call of a client reads these, so they avoid the lock.
+  bool restoring() const { return restoring_; }
+  std::string origin() const { return has_origin_ ? shared_map()->origin : std::string(); }
   // A guess until knows_shards(). From then on it only grows.
   ShardMap shard_map() const {
     const ShardCounts counts = counts_;
@@ -148,6 +151,8 @@ class Routes {
   Cluster& cluster_;
   std::atomic<ShardCounts> counts_;  // written under the mutex
   std::atomic<bool> knows_shards_ = false;
+  std::atomic<bool> restoring_ = false;
+  std::atomic<bool> has_origin_ = false;
   std::function<void(ShardId)> tell_;
   std::atomic<uint64_t> epoch_ = 1;
 

@@ -142,7 +142,6 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool take
       .max_log_bytes = around_.max_log_bytes,
       .uncut_bytes = uncut_bytes_,
       .scale = shard == kMapShard ? LimitScale() : LimitScale::Of(slots, around_.budget.shard_queue_bytes),
-      .scales_replicated_limits = shard == kMapShard ? nullptr : scales_replicated_limits_,
       .map = map_facts_,
       .max_unapplied_bytes = around_.budget.unapplied_bytes,
       .listener = shard == kMapShard ? nullptr : around_.listener,
@@ -370,7 +369,6 @@ void Store::Handle(PeerLost lost, Context&) {
 void Store::Handle(CarryOutMap wanted, Context& context) {
   wanted_ = std::move(wanted.map);
   around_.terms->SetClusterVersion(wanted_.version);
-  *scales_replicated_limits_ = wanted_.version >= kSplitVersion;
   map_facts_->cluster_version = wanted_.version;
   map_facts_->replicated = IsReplicated(wanted_);
   *paces_catch_up_ = !wanted_.unpaced_catch_up;

@@ -174,7 +174,6 @@ class Store : public Actor<Store> {
   std::map<ShardId, std::shared_ptr<std::atomic<uint64_t>>> condemned_;  // each replica's ReplicaHost::condemned
   const std::shared_ptr<std::atomic<size_t>> uncut_bytes_ = std::make_shared<std::atomic<size_t>>(0);
   const std::shared_ptr<PinnedLogs> pinned_logs_ = std::make_shared<PinnedLogs>();
-  const std::shared_ptr<std::atomic<bool>> scales_replicated_limits_ = std::make_shared<std::atomic<bool>>(false);
   const std::shared_ptr<MapFacts> map_facts_ = std::make_shared<MapFacts>();
   const std::shared_ptr<std::atomic<bool>> paces_catch_up_ = std::make_shared<std::atomic<bool>>(true);
   const ReadBudget loads_{around_.budget.read_bytes};

@@ -79,7 +79,8 @@ Task<std::vector<Outcomes>> Coordinator::RunAttempts(LockRequest& request) {
     may_have_committed |= round->Count(TxnProgress::kDone) > 0;
     if (round->AllHave(TxnProgress::kLocked)) break;
     const absl::Status why = locker_.WhyNotLocked(request, *round);
-    if (absl::IsAlreadyExists(why) || (!absl::IsUnavailable(why) && !may_have_committed)) co_return why;
+    if (!absl::IsUnavailable(why) && !may_have_committed) co_return why;
+    if (absl::IsAlreadyExists(why)) co_return IdInUseAfterUnknownOutcome();
     // A retry that the deadline has cut short explains less than the attempt before it.
     if (request.rounds == 1 || left() > absl::ZeroDuration()) failure = why;
   }

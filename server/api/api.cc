@@ -3,6 +3,8 @@
 #include <glog/logging.h>
 
 #include "server/api/handlers.h"
+#include "server/api/restore_guard.h"
+#include "server/node/node.h"
 
 namespace troupe {
 namespace {
@@ -67,6 +69,7 @@ std::map<std::string, RpcMethod> BindApi(const ApiBackend& backend) {
         row->handler.serve({backend, row->options, call}, request);
       };
     }
+    GuardDuringRestore(backend.node.kv().router().routes(), row->rule, method);
   }
   return methods;
 }

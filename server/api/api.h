@@ -118,7 +118,7 @@ const std::unordered_map<std::string, const ApiMethod*>& ApiMethods();
 // Takes any path that a client sends. The result refers to it.
 GuardedOperation OperationOfRpc(const std::string& path);
 
-// The methods that have a handler, by their paths, without any access check.
+// The methods that have a handler, by their paths. They refuse calls during a restore, but check no access.
 std::map<std::string, RpcMethod> BindApi(const ApiBackend& backend);
 
 }  // namespace troupe

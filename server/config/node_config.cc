@@ -347,6 +347,11 @@ bool ExposesEtcdApi(const NodeConfig& config) {
   return !config.etcd_listen.empty() && !IsLoopback(HostOf(config.etcd_listen));
 }
 
+bool ServesOnlyLoopback(const NodeConfig& config) {
+  const bool exposes_http = !config.http.empty() && config.http != "off" && !IsLoopback(HostOf(config.http));
+  return ListensOnLoopback(config) && !ExposesEtcdApi(config) && !exposes_http;
+}
+
 std::vector<std::string> NodeVariables() {
   std::vector<std::string> variables = {"TROUPE_CONFIG"};
   for (const SettingInfo& info : Settings()) variables.push_back(info.variable);

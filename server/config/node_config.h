@@ -171,6 +171,8 @@ TlsMode TlsModeOf(const NodeConfig& config);
 bool ListensOnLoopback(const NodeConfig& config);
 // Whether other machines can reach etcd's API.
 bool ExposesEtcdApi(const NodeConfig& config);
+// Whether only this machine can reach the node's data, through any of its ports.
+bool ServesOnlyLoopback(const NodeConfig& config);
 
 // The names of the environment variables that ParseNodeConfig reads.
 std::vector<std::string> NodeVariables();

@@ -12,6 +12,7 @@ constexpr std::string_view kHelp =
 
 Usage
   troupe-node [FLAG...]         start a node
+  troupe-node init [FLAG...]    create a cluster of one node, once, before starting with those flags
   troupe-node recover [ARG...]  recover from a loss of quorum; see troupe-node recover --help
 
 Identity and membership
@@ -22,7 +23,7 @@ Identity and membership
   --advertise=HOST:PORT       address that others connect to (default: that of --listen, with this
                               machine's hostname in place of 0.0.0.0)
   --join=HOST:PORT,...        up to 16 nodes of the cluster to join; without this flag, a node that
-                              has no data creates a new cluster
+                              has no data creates a new cluster on loopback, and elsewhere needs init
 
 Data
   --data-dir=DIR              data directory, created if missing (default ./troupe-data/NAME)

@@ -9,6 +9,7 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
 #include "kvstore/etcd/users/user_changes.h"
+#include "server/api/restore_guard.h"
 #include "server/node/node.h"
 #include "server/rpc/reconnect_rounds.h"
 
@@ -110,6 +111,11 @@ absl::StatusOr<Principal> EtcdGuard::Authorize(const TableRow& row, const Remote
   absl::StatusOr<Principal> principal =
       skips_login ? UnidentifiedCaller(peer) : authenticator_.Identify(path, peer, BearerToken(authorization));
   if (principal.ok() && backend_.node.quarantine().active()) principal = backend_.node.quarantine().Check();
+  // Until the restore has created a keyspace, that keyspace would be served as an empty one.
+  if (const absl::Status restored = CheckRestored(backend_.node.kv().router().routes(), allow::kGranted);
+      principal.ok() && !restored.ok()) {
+    principal = restored;
+  }
   // Go's client gives up a watch after "no leader", but resumes it after any other UNAVAILABLE.
   if (absl::IsUnavailable(principal.status()) && method.open == nullptr) return kNoLeader();
   if (principal.ok() && !skips_login && !MeetsNeeds(backend_.access, *principal, path, method.needs)) {

@@ -190,9 +190,10 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 
 void GrpcServer::Impl::Serve(const ApiBackend& api) {
   TroupeNode& node = api.node;
-  server_->SetIdentity(node.identity().cluster_id, node.identity().name,
-                       [&node] { return node.quarantine().active(); });
-  client_methods_.cluster_id = [this] { return std::string(server_->cluster()); };
+  server_->SetIdentity(
+      node.identity().cluster_id, node.identity().name, [&node] { return node.quarantine().active(); },
+      [&node] { return node.kv().router().routes().origin(); });
+  client_methods_.cluster = [this] { return server_->cluster(); };
   join_guard_.SetRejection(absl::OkStatus());
   options_.access.expiring_credentials().ReportTo(node.health());
   UpdateHealth(node);

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
 #include "cluster/health/capacity.h"
+#include "server/api/restore_guard.h"
 #include "server/http/answers.h"
 #include "server/http/browser_rules.h"
 #include "server/http/key_api.h"
@@ -186,7 +187,8 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
   }
   if (route.options.needs_node && route.rule.who != AccessRule::Who::kMonitor &&
       route.pattern != kWebSocketHello.name) {
-    const absl::Status serves = backend_.parts->node.quarantine().Check();
+    absl::Status serves = backend_.parts->node.quarantine().Check();
+    serves.Update(CheckRestored(backend_.parts->node.kv().router().routes(), route.rule));
     if (!serves.ok()) return RespondWith(respond, route.options.deny(request, serves));
   }
   route.answer({backend_, route, admitted.principal, request, respond});

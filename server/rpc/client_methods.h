@@ -17,7 +17,7 @@ struct ClientMethods {
   RpcServer::Admission admit;
   RpcServer::RefusalObserver report_refusal;
   std::shared_ptr<ReconnectRounds> reconnect_rounds = std::make_shared<ReconnectRounds>();
-  std::function<std::string()> cluster_id = [] { return ""; };  // as RpcServer::cluster
+  std::function<ClusterNames()> cluster = [] { return ClusterNames(); };  // as RpcServer::cluster
 };
 
 }  // namespace troupe

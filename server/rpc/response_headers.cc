@@ -13,12 +13,13 @@ namespace {
 // The fields of one HEADERS frame. They point into this object until nghttp2 has copied them.
 class HeaderFields {
  public:
-  void AddHead(HttpStatus http_status, std::string_view cluster) {
+  void AddHead(HttpStatus http_status, const ClusterNames& cluster) {
     http_status_ = absl::StrCat(static_cast<int>(http_status));
     Add(":status", http_status_, NGHTTP2_NV_FLAG_NONE);
     Add("content-type", "application/grpc", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
     Add("grpc-accept-encoding", "identity,gzip", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
-    if (!cluster.empty()) Add("troupe-cluster", cluster, NGHTTP2_NV_FLAG_NONE);
+    if (!cluster.id.empty()) Add("troupe-cluster", cluster.id, NGHTTP2_NV_FLAG_NONE);
+    if (!cluster.origin.empty()) Add("troupe-replaces", cluster.origin, NGHTTP2_NV_FLAG_NONE);
     if (http_status == HttpStatus::kMethodNotAllowed) Add("allow", "POST", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
   }
 
@@ -44,7 +45,7 @@ class HeaderFields {
                            static_cast<uint8_t>(flags | NGHTTP2_NV_FLAG_NO_COPY_NAME)};
   }
 
-  std::array<nghttp2_nv, 9> fields_{};
+  std::array<nghttp2_nv, 10> fields_{};
   size_t size_ = 0;
   std::string http_status_;
   std::string code_;
@@ -54,7 +55,7 @@ class HeaderFields {
 
 }  // namespace
 
-void SubmitHeaders(nghttp2_session* session, int32_t stream, std::string_view cluster,
+void SubmitHeaders(nghttp2_session* session, int32_t stream, const ClusterNames& cluster,
                    const nghttp2_data_provider& messages) {
   HeaderFields fields;
   fields.AddHead(HttpStatus::kOk, cluster);
@@ -67,7 +68,7 @@ void SubmitTrailers(nghttp2_session* session, int32_t stream, const absl::Status
   nghttp2_submit_trailer(session, stream, fields.data(), fields.size());
 }
 
-void SubmitTrailersOnly(nghttp2_session* session, int32_t stream, std::string_view cluster, HttpStatus http_status,
+void SubmitTrailersOnly(nghttp2_session* session, int32_t stream, const ClusterNames& cluster, HttpStatus http_status,
                         const absl::Status& status) {
   HeaderFields fields;
   fields.AddHead(http_status, cluster);

@@ -5,21 +5,21 @@
 #include <nghttp2/nghttp2.h>
 
 #include <cstdint>
-#include <string_view>
 
 #include "absl/status/status.h"
+#include "server/rpc/cluster_names.h"
 
 namespace troupe {
 
 enum class HttpStatus : uint16_t { kOk = 200, kMethodNotAllowed = 405, kUnsupportedMediaType = 415 };
 
-// Begins a response with messages, which SubmitTrailers ends. `cluster` is the ID of the node's cluster, or empty.
-void SubmitHeaders(nghttp2_session* session, int32_t stream, std::string_view cluster,
+// Begins a response with messages, which SubmitTrailers ends.
+void SubmitHeaders(nghttp2_session* session, int32_t stream, const ClusterNames& cluster,
                    const nghttp2_data_provider& messages);
 void SubmitTrailers(nghttp2_session* session, int32_t stream, const absl::Status& status);
 
 // A whole response without messages.
-void SubmitTrailersOnly(nghttp2_session* session, int32_t stream, std::string_view cluster, HttpStatus http_status,
+void SubmitTrailersOnly(nghttp2_session* session, int32_t stream, const ClusterNames& cluster, HttpStatus http_status,
                         const absl::Status& status);
 
 }  // namespace troupe

@@ -384,7 +384,7 @@ void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::
     return;
   }
   call.begun_answer = true;
-  const std::string_view cluster = connection.server_.cluster();
+  const ClusterNames cluster = connection.server_.cluster();
   if (end && !end->ok() && call.out.empty()) {
     return SubmitTrailersOnly(connection.session_, call.id, cluster, call.http_status, call.status);
   }

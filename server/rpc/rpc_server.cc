@@ -45,11 +45,13 @@ void RpcServer::Open(std::map<std::string, RpcMethod> methods) {
   for (const auto& connection : Connections()) connection->StartParkedCalls();
 }
 
-void RpcServer::SetIdentity(std::string cluster_id, std::string node_name, std::function<bool()> hidden) {
+void RpcServer::SetIdentity(std::string cluster_id, std::string node_name, std::function<bool()> hidden,
+                            std::function<std::string()> origin) {
   CHECK(!has_identity_);
   cluster_id_ = std::move(cluster_id);
   node_name_ = std::move(node_name);
   cluster_hidden_ = std::move(hidden);
+  cluster_origin_ = std::move(origin);
   has_identity_ = true;
 }
 

@@ -25,6 +25,7 @@
 #include "cluster/transport/accepted_connection.h"
 #include "cluster/transport/event_loop.h"
 #include "server/rpc/call_budget.h"
+#include "server/rpc/cluster_names.h"
 #include "server/rpc/rpc_call.h"
 
 namespace troupe {
@@ -70,10 +71,14 @@ class RpcServer {
   void Open(std::map<std::string, RpcMethod> methods);
 
   // From now on, responses name the cluster, and a call that names another is refused. Call it at most once.
-  // While `hidden` returns true, they do not name it, so that no new client takes it for its own.
-  void SetIdentity(std::string cluster_id, std::string node_name, std::function<bool()> hidden);
-  // The ID that responses name now, or none.
-  std::string_view cluster() const { return has_identity_ && !cluster_hidden_() ? cluster_id_ : std::string_view(); }
+  // While `hidden` returns true, they do not name it, so that no new client takes it for its own. `origin` gives
+  // ClusterNames::origin.
+  void SetIdentity(std::string cluster_id, std::string node_name, std::function<bool()> hidden,
+                   std::function<std::string()> origin);
+  // What responses name now.
+  ClusterNames cluster() const {
+    return has_identity_ && !cluster_hidden_() ? ClusterNames{cluster_id_, cluster_origin_()} : ClusterNames();
+  }
 
   // Until Open, calls go to these methods instead of waiting. The one named "" must be there, and gets those of all
   // other names. Call it at most once.
@@ -147,8 +152,9 @@ class RpcServer {
   std::atomic<bool> open_;
   std::map<std::string, RpcMethod> interim_methods_;  // constant once has_interim_ is set
   std::atomic<bool> has_interim_{false};
-  std::string cluster_id_, node_name_;    // constant once has_identity_ is set
-  std::function<bool()> cluster_hidden_;  // likewise
+  std::string cluster_id_, node_name_;           // constant once has_identity_ is set
+  std::function<bool()> cluster_hidden_;         // likewise
+  std::function<std::string()> cluster_origin_;  // likewise
   std::atomic<bool> has_identity_{false};
   // Shared with the connections, which live as long as a handler holds one of their calls.
   const std::shared_ptr<CallBudget> budget_;

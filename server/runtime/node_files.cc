@@ -3,10 +3,13 @@
 #include <glog/logging.h>
 
 #include <filesystem>
+#include <random>
 #include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/time/clock.h"
 #include "kvstore/migration/migration.h"
 #include "kvstore/storage/restore.h"
 #include "server/runtime/probation_file.h"
@@ -66,13 +69,44 @@ absl::Status ElectIfNew(NodeFilesOptions options, std::unique_ptr<DataDir>& dire
   directory.reset();
   options.directory.join = false;
   options.directory.reopen = true;
+  options.directory.bootstrap = DataDirOptions::Bootstrap::kIfEmpty;
   absl::StatusOr<std::unique_ptr<DataDir>> reopened = DataDir::Open(options.directory);
   if (!reopened.ok()) return reopened.status();
   directory = *std::move(reopened);
   return absl::OkStatus();
 }
 
+std::string RandomId() {
+  std::random_device entropy;
+  std::string id;
+  for (int i = 0; i < 4; ++i) id += absl::StrFormat("%08x", entropy());
+  return id;
+}
+
 }  // namespace
+
+DataDirOptions DirectoryOptionsOf(const NodeConfig& config) {
+  using Bootstrap = DataDirOptions::Bootstrap;
+  return {.path = config.data_dir,
+          .node_name = config.name,
+          .make_id = RandomId,
+          .now = absl::Now(),
+          .join = !config.join.empty(),
+          .bootstrap = ServesOnlyLoopback(config) ? Bootstrap::kIfEmpty : Bootstrap::kNever};
+}
+
+absl::StatusOr<std::string> InitCluster(const NodeConfig& config) {
+  if (!config.join.empty() || config.replace_copy) {
+    return absl::InvalidArgumentError(
+        "init creates a cluster of one node, so it takes neither --join nor --reinitialize; a node with those starts "
+        "without init");
+  }
+  DataDirOptions options = DirectoryOptionsOf(config);
+  options.bootstrap = DataDirOptions::Bootstrap::kAlways;
+  const absl::StatusOr<std::unique_ptr<DataDir>> directory = DataDir::Open(options);
+  if (!directory.ok()) return directory.status();
+  return (*directory)->cluster_id();
+}
 
 absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& executor, const LogWriter::Exit& exit) {
   options.directory.replace_damaged = options.replace_copy;
@@ -97,6 +131,7 @@ absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& exec
   }
   if (!disk.ok()) return disk.status();
   files.disk = *std::move(disk);
+  if (absl::Status locked = files.directory->LockStores(); !locked.ok()) return locked;
   files.directory->GuardWith(files.disk->guard());
   absl::StatusOr<Probation> probation = OpenProbation(*files.directory, options.keep_cluster);
   if (!probation.ok()) return probation.status();

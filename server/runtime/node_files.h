@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "kvstore/directory/data_dir.h"
 #include "kvstore/storage/rocksdb/node_disk.h"
+#include "server/config/node_config.h"
 #include "server/node/probation.h"
 
 namespace troupe {
@@ -34,6 +35,12 @@ struct NodeFiles {
   std::string set_aside;  // the directory that has what was there before; empty if nothing was replaced
   Probation probation = {};
 };
+
+DataDirOptions DirectoryOptionsOf(const NodeConfig& config);
+
+// `troupe-node init`: makes an empty data directory that of a new cluster, and returns the cluster's ID. The node's
+// first start creates the shards. kInvalidArgument if the settings are those of a node that joins.
+absl::StatusOr<std::string> InitCluster(const NodeConfig& config);
 
 // Migrates a directory of release 0.1 first, which may take long.
 // `executor` and `exit` are those of LogWriter. Each error says what to do.

@@ -131,7 +131,9 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   options.on_fatal = ExitOnFatal;
   NodeRuntime runtime(std::move(options), app, [&stop] { return stop.Progress(); });
   FitAllocatorToMemory(runtime.resources().memory_bytes);
-  if (const absl::Status opened = runtime.Open(parsed, app); !opened.ok()) return Fail(opened, kExitFailed);
+  if (const absl::Status opened = runtime.Open(parsed, app); !opened.ok()) {
+    return Fail(opened, NeedsInit(opened) ? kExitUsage : kExitFailed);
+  }
   PrintStartupNotes(config, runtime);
   Log().NameActors([&system = runtime.node().system()](uint64_t id) {
     const std::shared_ptr<LocalCell> actor = system.Find(ActorId{id});
@@ -170,6 +172,15 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   Exit(absl::IsDataLoss(stopped) ? kExitFailed : 0);
 }
 
+int RunInit(const NodeConfig& config) {
+  const absl::StatusOr<std::string> cluster = InitCluster(config);
+  if (!cluster.ok())
+    return Fail(cluster.status(), absl::IsInvalidArgument(cluster.status()) ? kExitUsage : kExitFailed);
+  std::cout << "created cluster " << *cluster << " in " << Harmless(config.data_dir) << "\n  start node " << config.name
+            << " with the same flags, without init\n";
+  return 0;
+}
+
 // The node's help, under the name of the program if that has actors or flags of its own.
 std::string ProgramHelp(const std::string& path, const App& app) {
   const std::string own = AppHelp(app);
@@ -182,9 +193,10 @@ std::string ProgramHelp(const std::string& path, const App& app) {
 
 int NodeMain(int argc, char** argv, App app, NodeOptions options) {
   if (argc > 1 && argv[1] == std::string("recover")) return RunRecoverCommand({argv + 2, argv + argc}, kLegacyShards);
+  const bool init = argc > 1 && argv[1] == std::string("init");
   // Taken before the flags overwrite their defaults.
   const std::string help = ProgramHelp(argv[0], app);
-  const absl::StatusOr<std::vector<std::string>> args = TakeAppFlags(app, {argv + 1, argv + argc});
+  const absl::StatusOr<std::vector<std::string>> args = TakeAppFlags(app, {argv + (init ? 2 : 1), argv + argc});
   if (!args.ok()) return Fail(args.status(), kExitUsage);
   const absl::StatusOr<ParsedConfig> parsed = ParseNodeConfig(*args, ProcessEnvironment, ReadWholeFile);
   if (!parsed.ok()) return Fail(parsed.status(), kExitUsage);
@@ -214,7 +226,7 @@ int NodeMain(int argc, char** argv, App app, NodeOptions options) {
     case ParsedConfig::Action::kRun:
       break;
   }
-  return RunUntilSignal(*parsed, app, std::move(options));
+  return init ? RunInit(parsed->config) : RunUntilSignal(*parsed, app, std::move(options));
 }
 
 void TuneGrpc() {

@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
 #include "cluster/app/app_host.h"
 #include "kvstore/placement/placement.h"
@@ -64,13 +63,6 @@ void AwaitFirstMap(TroupeNode& node) {
   const std::string text = absl::StrCat("error: ", reason.message(), "\n");
   std::ignore = write(STDERR_FILENO, text.data(), text.size());
   _exit(1);
-}
-
-std::string RandomId() {
-  std::random_device entropy;
-  std::string id;
-  for (int i = 0; i < 4; ++i) id += absl::StrFormat("%08x", entropy());
-  return id;
 }
 
 etcd::PortTls EtcdPortTlsOf(const NodeConfig& config) {
@@ -175,11 +167,7 @@ absl::Status NodeRuntime::ListenForHttp() {
 
 absl::Status NodeRuntime::OpenFiles() {
   const NodeConfig& config = options_.config;
-  NodeFilesOptions options{.directory = {.path = config.data_dir,
-                                         .node_name = config.name,
-                                         .make_id = RandomId,
-                                         .now = absl::Now(),
-                                         .join = !config.join.empty()},
+  NodeFilesOptions options{.directory = DirectoryOptionsOf(config),
                            .replace_copy = config.replace_copy,
                            .knows_others = !config.join.empty(),
                            .shards = NewClusterShards(options_),
@@ -304,7 +292,7 @@ absl::Status NodeRuntime::AwaitReady() {
   const bool forming = map.epoch > 0 ? map.awaited_nodes > 0 : !options_.config.bootstrap_expect.empty();
   if (!first_join_ && !forming) {
     absl::Status ready = node_->Ready(kRestartReadyTimeout).Wait();
-    if (ready.ok() && map.epoch == 0 && node_->identity().generation == 1) AwaitFirstMap(*node_);
+    if (ready.ok() && map.epoch == 0 && files_.directory->founded()) AwaitFirstMap(*node_);
     absl::SleepFor(facts_.started + TimeForClaims(files_, node_->identity().address) - executor_.Now());
     return rejection().ok() ? ready : rejection();
   }

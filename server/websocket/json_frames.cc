@@ -267,7 +267,10 @@ absl::StatusOr<std::string> MessageToJson(const std::string& type_url, const std
   return absl::InternalError(absl::StrCat("the response has no JSON form: ", std::string(status.message())));
 }
 
-std::string ClusterFrame(const std::string& cluster_id) { return Dump({{"cluster", cluster_id}}); }
+std::string ClusterFrame(const ClusterNames& cluster) {
+  if (cluster.origin.empty()) return Dump({{"cluster", cluster.id}});
+  return Dump({{"cluster", cluster.id}, {"replaces", cluster.origin}});
+}
 
 std::string HelloFrame(const std::string& node) { return Dump({{"hello", {{"node", node}}}}); }
 

@@ -2,7 +2,8 @@
 //
 // The client sends `hello` first, within 10 s, and need not wait for the reply. If the node rejects the caller, it
 // sends a `status` without an `id`, and closes the connection without having started any call. If the hello has
-// `identify: true`, a frame with the ID of the node's `cluster` precedes either reply. A client's other frames have:
+// `identify: true`, a frame with the ID of the node's `cluster` precedes either reply. That frame also has the ID
+// of the cluster that this one `replaces`, after a restore or a recovery. A client's other frames have:
 //
 //   id       the call, from 1 to 2^53; each new call has a higher one
 //   method   starts any public method except reflection, optionally with timeout_ms, traceparent and tracestate
@@ -55,6 +56,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "server/rpc/cluster_names.h"
 
 namespace troupe {
 
@@ -94,7 +96,7 @@ std::optional<MethodTypes> FindMethodTypes(const std::string& path);
 absl::StatusOr<std::string> MessageFromJson(const std::string& type_url, const std::string& json);
 absl::StatusOr<std::string> MessageToJson(const std::string& type_url, const std::string& serialized);
 
-std::string ClusterFrame(const std::string& cluster_id);
+std::string ClusterFrame(const ClusterNames& cluster);
 std::string HelloFrame(const std::string& node);
 // Leaves out an ID of 0, an empty message and a null status.
 std::string ReplyFrame(uint64_t id, std::string_view message_json, const absl::Status* status);

@@ -103,8 +103,8 @@ void WebSocketConnection::OnMessage(std::string text) {
     return Close(WebSocketFault::kProtocol, CloseCode::kProtocolError, "the first frame, and no other, is \"hello\"");
   }
   if (!calls_.has_value()) {
-    const std::string cluster = endpoint_.methods.cluster_id();
-    if (frame->identify && !cluster.empty()) framer_.Send(ClusterFrame(cluster));
+    const ClusterNames cluster = endpoint_.methods.cluster();
+    if (frame->identify && !cluster.id.empty()) framer_.Send(ClusterFrame(cluster));
     return Greet(frame->hello_token.value_or(""));
   }
   if (endpoint_.loop.StoodStill()) {

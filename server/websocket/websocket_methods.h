@@ -35,7 +35,7 @@ class WebSocketMethods {
     methods_.report_refusal(path, status.code());
   }
   const ReconnectRounds& reconnect_rounds() const { return *methods_.reconnect_rounds; }
-  std::string cluster_id() const { return methods_.cluster_id(); }
+  ClusterNames cluster() const { return methods_.cluster(); }
 
  private:
   const ClientMethods& methods_;

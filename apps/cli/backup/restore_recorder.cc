@@ -21,7 +21,38 @@ std::string DescribeBackup(const BackupManifest& manifest) {
                               manifest.made().substr(0, 20)));
 }
 
+absl::Status SetRestoring(CommandCall call, bool restoring, const std::string& origin, Patience& patience) {
+  cluster::v1::ConfigurePlacementRequest request;
+  request.set_restoring(restoring);
+  request.set_restored_from(origin);
+  return patience.Try([&] { return call.placement.ConfigurePlacement(request, patience.left()); });
+}
+
 }  // namespace
+
+bool IsClosedForRestore(CommandCall call) {
+  const auto placement = call.placement.GetPlacement(call.invocation.settings.timeout);
+  return placement.ok() && placement->restoring();
+}
+
+absl::StatusOr<bool> AbandonRestore(CommandCall call, Patience& patience) {
+  const auto record = [&](const BackupApi::RestoreRecord& next) {
+    return patience.Repeat(
+        [&](absl::Duration timeout) { return call.api.backup().RecordRestore(next, next.id, timeout); });
+  };
+  const absl::StatusOr<BackupApi::RestoreRecord> last = record({});
+  if (!last.ok()) return last.status();
+  const bool unfinished = last->id != 0 && !last->finished;
+  if (unfinished) {
+    if (const auto ended = record({last->id, last->description, /*finished=*/true}); !ended.ok()) return ended.status();
+  }
+  const auto placement = patience.Repeat([&](absl::Duration timeout) { return call.placement.GetPlacement(timeout); });
+  if (!placement.ok()) return placement.status();
+  if (!placement->restoring()) return unfinished;
+  // The cluster lacks data of the one that was backed up, so that one's clients must not move here by themselves.
+  if (absl::Status opened = SetRestoring(call, false, /*origin=*/"", patience); !opened.ok()) return opened;
+  return true;
+}
 
 absl::Status RestoreRecorder::CheckCluster(const KvApi::ClusterStatus& cluster, bool has_keys) {
   BackupApi::RestoreRecord last;
@@ -30,13 +61,28 @@ absl::Status RestoreRecorder::CheckCluster(const KvApi::ClusterStatus& cluster, 
     if (!read.ok() && !absl::IsUnimplemented(read.status())) return read.status();
     last = read.value_or(last);
   }
+  can_close_ = cluster.cluster_version >= kRestoreGuardVersion;
+  is_own_backup_ = cluster.cluster_id == manifest_.cluster_id();
+  // A cluster without keys may be in use for its actors or keyspaces.
+  in_use_ = has_keys || call_.invocation.Has("--mix") ||
+            (call_.invocation.Has("--again") && (last.finished || is_own_backup_));
   if (last.id == IdOfBackup(manifest_) || call_.invocation.Has("--mix")) return absl::OkStatus();
-  may_mix_ = has_keys && cluster.cluster_id != manifest_.cluster_id();
+  may_mix_ = has_keys && !is_own_backup_;
   if (last.id == 0 || (last.finished && !may_mix_)) return absl::OkStatus();
   return absl::AlreadyExistsError(absl::StrCat(
       last.finished ? "the cluster was restored from " : "the cluster has an unfinished restore of ",
       Escaped(last.description), ", and this is another one: ", DescribeBackup(manifest_), "; nothing was restored; ",
       last.finished ? "" : "resume with the first, ", "restore into a new cluster, or combine the two with --mix"));
+}
+
+absl::Status RestoreRecorder::CloseCluster() {
+  return can_close_ && !in_use_ ? SetRestoring(call_, true, /*origin=*/"", patience_) : absl::OkStatus();
+}
+
+absl::Status RestoreRecorder::Finish() {
+  absl::Status stored = Store(/*finished=*/true);
+  if (!stored.ok() || !can_close_) return stored;
+  return SetRestoring(call_, false, is_own_backup_ ? "" : manifest_.cluster_id(), patience_);
 }
 
 absl::Status RestoreRecorder::Begin() {

@@ -1,5 +1,8 @@
 // Records in the cluster which backup is being restored. `status` then names an unfinished restore, and --again cannot
 // resume it with another backup. A cluster below version 12 has no such record.
+//
+// It also closes a new cluster to applications until the restore has finished, and then names the backup's cluster as
+// the one whose clients may move here. Both need cluster version 16.
 #ifndef TROUPE_APPS_CLI_BACKUP_RESTORE_RECORDER_H_
 #define TROUPE_APPS_CLI_BACKUP_RESTORE_RECORDER_H_
 
@@ -25,8 +28,10 @@ class RestoreRecorder {
 
   // Changes nothing.
   absl::Status CheckCluster(const KvApi::ClusterStatus& cluster, bool has_keys);
+  // Leaves a cluster open that is in use, because the restore only adds to that.
+  absl::Status CloseCluster();
   absl::Status Begin();
-  absl::Status Finish() { return Store(/*finished=*/true); }
+  absl::Status Finish();
 
  private:
   absl::Status Store(bool finished);
@@ -37,7 +42,15 @@ class RestoreRecorder {
   Patience& patience_;
   std::optional<uint64_t> recorded_id_;  // as last seen; none if the cluster cannot have a record
   bool may_mix_ = false;
+  bool can_close_ = false;  // whether the cluster's version allows it
+  bool in_use_ = false;     // whether applications may depend on the cluster already
+  bool is_own_backup_ = false;
 };
+
+// Whether an unfinished restore keeps the cluster closed. False if the cluster does not tell.
+bool IsClosedForRestore(CommandCall call);
+// Gives up an unfinished restore, and lets the cluster serve what it has. Returns whether there was one.
+absl::StatusOr<bool> AbandonRestore(CommandCall call, Patience& patience);
 
 }  // namespace troupe
 

@@ -334,6 +334,13 @@ bool AddsToCluster(CommandCall call) { return call.invocation.Has("--again") || 
 
 // Returns whether the cluster has keys, or kAlreadyExists if it must not.
 absl::StatusOr<bool> CheckForKeys(CommandCall call) {
+  if (IsClosedForRestore(call)) {
+    // The cluster lists no keys now. It had none when it was closed, and a restore is recorded before its first key.
+    const auto record = call.api.backup().RecordRestore({}, 0, call.invocation.settings.timeout);
+    if (!record.ok()) return record.status();
+    if (record->id == 0 || AddsToCluster(call)) return record->id != 0;
+    return absl::AlreadyExistsError("the cluster has an unfinished restore; to resume that, add --again");
+  }
   const auto page = call.api.List({.page_size = 1, .keys_only = true}, call.invocation.settings.timeout);
   if (!page.ok()) return page.status();
   if (page->entries.empty() || AddsToCluster(call)) return !page->entries.empty();
@@ -350,7 +357,7 @@ absl::Status FinishRestore(CommandCall call, const BackupManifest& manifest, Res
   if (!*partial) return recorder.Finish();
   call.print.Note(
       "warning: an earlier attempt has written only part of this backup's actors, so the restore stays unfinished; "
-      "repeat it with --again, and without --skip-actors");
+      "repeat it with --again, and without --skip-actors, or give up the other actors with `troupe restore --abandon`");
   return absl::OkStatus();
 }
 
@@ -407,6 +414,8 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   // These come first, so that a cluster that cannot take them is left unchanged.
   const ExitCode users = RunSystemRowsRestore(call, system_rows, patience);
   if (users != ExitCode::kDone) return users;
+  if (absl::Status closed = recorder.CloseCluster(); !closed.ok())
+    return RestoreFailed(call, closed, Printer::Effect::kWrites);
   if (!*has_keys && status->cluster_version >= kSplitVersion) {
     // No split divides a keyspace.
     SplitBeforeRestore(call, key_and_actor_bytes, static_cast<uint32_t>(backup.manifest().shards_size()), patience);
@@ -511,7 +520,27 @@ Command DefineBackup() {
               "backup verify /srv/backup"};
 }
 
+static absl::Status CheckRestore(Invocation& invocation) {
+  if (invocation.Has("--abandon") == invocation.arguments.empty()) return absl::OkStatus();
+  return absl::InvalidArgumentError(invocation.arguments.empty() ? "restore needs DIR" : "--abandon takes no DIR");
+}
+
+static ExitCode RunAbandon(CommandCall call) {
+  ProgressLine progress(call.print.console(), "restored");
+  Patience patience(call, progress);
+  const absl::StatusOr<bool> abandoned = AbandonRestore(call, patience);
+  if (!abandoned.ok()) return RestoreFailed(call, abandoned.status(), Printer::Effect::kWrites);
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(JsonObject().Bool("ok", true).Bool("abandoned", *abandoned).ToString());
+  } else {
+    call.print.Ok(*abandoned ? "abandoned the restore; the cluster serves what was restored"
+                             : "no restore is unfinished");
+  }
+  return ExitCode::kDone;
+}
+
 static ExitCode RunRestore(CommandCall call) {
+  if (call.invocation.Has("--abandon")) return RunAbandon(call);
   const std::string& source = call.invocation.arguments[0].text;
   if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
   if (call.invocation.Has("--replace") && call.invocation.Has("--skip-keyspaces"))
@@ -539,6 +568,7 @@ static ExitCode RunRestore(CommandCall call) {
 
 // Without --replace, --again and --mix, a restore refuses to touch a cluster's existing data.
 static std::string RestoreConsequence(CommandCall call) {
+  if (call.invocation.Has("--abandon")) return "This lets applications use the cluster, although data may be missing.";
   const std::vector<std::string> keyspaces = call.invocation.ValuesOf("--keyspace");
   std::vector<std::string> sentences;
   if (call.invocation.Has("--replace")) {
@@ -560,11 +590,13 @@ Command DefineRestore() {
   return {
       .name = "restore",
       .run = RunRestore,
+      .check = CheckRestore,
       .consequence = RestoreConsequence,
-      .usage = "DIR [--FLAG...]",
-      .arguments = {{.name = "DIR"}},
+      .usage = "DIR [--FLAG...], or: restore --abandon",
+      .arguments = {{.name = "DIR", .optional = true}},
       .flags = {{"--again", "", "resume a restore: write missing keys, even deleted ones, and keep the rest"},
                 {"--mix", "", "like --again, even if another backup was restored into the cluster"},
+                {"--abandon", "", "give up an unfinished restore, and let the cluster serve what it has"},
                 {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
                 {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},
                 {"--skip-keyspaces", "", "keep the cluster's etcd keyspaces instead of restoring the backup's"},
@@ -588,7 +620,9 @@ Command DefineRestore() {
           "  keyspaces  An etcd keyspace opens once it is complete, and its watchers must list again.\n"
           "             If the cluster has a keyspace of the same name, add --skip-keyspaces to keep the\n"
           "             cluster's keyspaces, or --replace to discard that one.\n"
-          "  actors     Durable actors come last. Keep their clients away until the restore has finished.\n\n"
+          "  actors     Durable actors come last.\n\n"
+          "Until the restore has finished, the calls of applications fail with UNAVAILABLE. Clients of the\n"
+          "cluster that was backed up then move to this one, if it has their endpoints.\n\n"
           "To resume an interrupted restore, repeat it with --again. That writes the missing keys, and a\n"
           "key that exists keeps its value. So to undo a write, delete the key and restore with --again.\n\n"
           "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"

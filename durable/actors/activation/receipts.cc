@@ -7,26 +7,40 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/retry_policy.h"
+#include "kvstore/keyspace/request_id.h"
 
 namespace troupe::durable {
 namespace {
 
 // Upper bounds for what the head needs besides the outcomes.
 constexpr size_t kBytesPerClient = 56;
-constexpr size_t kBytesPerReceipt = 16;
+constexpr size_t kBytesPerReceipt = 25;
 
-uint64_t FingerprintOf(const pb::OwnerCall& owner_call) {
+uint64_t HashOfMessage(const pb::OwnerCall& owner_call) {
   const actor::v1::Call& call = owner_call.call();
   const std::string& payload = call.has_json() ? call.json() : call.protobuf();
   const auto form = static_cast<uint64_t>(owner_call.kind()) << 1 | static_cast<uint64_t>(call.has_protobuf());
   return XXH3_64bits_withSeed(payload.data(), payload.size(),
                               XXH3_64bits_withSeed(call.message().data(), call.message().size(), form));
+}
+
+// An idempotency key is shared by clients on purpose, so only a receipt under a request ID has this.
+Fingerprint FingerprintOf(const pb::OwnerCall& owner_call) {
+  const actor::v1::Call& call = owner_call.call();
+  const std::string& key = call.idempotency_key();
+  return Fingerprint::OfHash(
+      XXH3_64bits_withSeed(key.data(), key.size(), HashOfMessage(owner_call) ^ call.request_id().nonce()));
+}
+
+ReceiptSearch IdInUse(const ActorRecord& record) {
+  return {.result = Undelivered(CallError::REQUEST_ID_IN_USE,
+                                record.name() + " has had another call with this request ID, or the ID has been "
+                                                "acknowledged: a retry must repeat its call byte for byte")};
 }
 
 ReceiptSearch DamagedReceipt(const ActorRecord& record) {
@@ -52,12 +66,13 @@ ReceiptSearch FindReceiptRow(ActorRecord& record, const pb::OwnerCall& call, Rec
   if (bytes == nullptr || !bytes->has_value()) return {.waits = bytes == nullptr};
   pb::ExpiringRow row;
   if (!row.ParseFromString(**bytes)) return DamagedReceipt(record);
-  if (row.fingerprint() == FingerprintOf(call)) return FoundReceipt(record, row.outcome());
-  return {.result =
-              Undelivered(CallError::DUPLICATE,
-                          absl::StrCat(record.name(), " has had another message with this ",
-                                       by == ReceiptId::kRequestId ? "request ID" : "idempotency key",
-                                       ": a retry must repeat its call byte for byte, also as an ask or a tell"))};
+  if (row.fingerprint() == HashOfMessage(call) && FingerprintOf(call).MayEqual({row.request_fingerprint()})) {
+    return FoundReceipt(record, row.outcome());
+  }
+  if (by == ReceiptId::kRequestId) return IdInUse(record);
+  return {.result = Undelivered(CallError::DUPLICATE,
+                                record.name() + " has had another message with this idempotency key: a retry must "
+                                                "repeat its call byte for byte, also as an ask or a tell")};
 }
 
 // Drops what no retry can ask for any more, and gives the size of the rest.
@@ -83,7 +98,8 @@ size_t PruneReceipts(pb::ActorHead& head, const actor::v1::CallId& id, const Act
   return bytes;
 }
 
-void StoreInHead(pb::ActorHead& head, const actor::v1::CallId& id, std::string outcome, const ActorTime& now) {
+void StoreInHead(pb::ActorHead& head, const pb::OwnerCall& call, std::string outcome, const ActorTime& now) {
+  const actor::v1::CallId& id = call.call().request_id();
   const auto found = std::ranges::find(*head.mutable_receipts(), id.client(), &pb::ClientReceipts::client);
   pb::ClientReceipts& client = found == head.mutable_receipts()->end() ? *head.add_receipts() : *found;
   client.set_client(id.client());
@@ -92,6 +108,7 @@ void StoreInHead(pb::ActorHead& head, const actor::v1::CallId& id, std::string o
   pb::ClientReceipts::Receipt& receipt = *client.add_receipts();
   receipt.set_sequence(id.sequence());
   receipt.set_outcome(std::move(outcome));
+  receipt.set_fingerprint(FingerprintOf(call).bits);
 }
 
 }  // namespace
@@ -110,14 +127,19 @@ ReceiptSearch FindReceipt(ActorRecord& record, const pb::OwnerCall& call, const 
   const auto client = std::ranges::find(head.receipts(), id.client(), &pb::ClientReceipts::client);
   if (client != head.receipts().end()) {
     const auto receipt = std::ranges::find(client->receipts(), id.sequence(), &pb::ClientReceipts::Receipt::sequence);
-    if (receipt != client->receipts().end()) return FoundReceipt(record, receipt->outcome());
-    if (id.sequence() < client->first_unacked()) {
-      return {.result = CallFailure(CallError::DUPLICATE, CallError::MAYBE_DELIVERED,
-                                    "the client has already acknowledged the call with this request ID")};
+    if (receipt != client->receipts().end()) {
+      const bool is_retry = FingerprintOf(call).MayEqual({receipt->fingerprint()});
+      return is_retry ? FoundReceipt(record, receipt->outcome()) : IdInUse(record);
     }
+    if (id.sequence() < client->first_unacked()) return IdInUse(record);
   }
   const bool spilled = head.has_last_spill() && !now.IsOlder(head.last_spill(), kReceiptRetention);
   return spilled ? FindReceiptRow(record, call, ReceiptId::kRequestId) : ReceiptSearch();
+}
+
+bool MayDisplace(const actor::v1::CallId& earlier, const actor::v1::CallId& later) {
+  const bool is_other_call = earlier.sequence() == later.sequence() && earlier.nonce() != later.nonce();
+  return (is_other_call || earlier.first_unacked() > later.sequence()) && earlier.client() == later.client();
 }
 
 void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::TurnOutcome& outcome, const ActorTime& now,
@@ -133,14 +155,15 @@ void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::Turn
   if (by == ReceiptId::kRequestId) {
     const actor::v1::CallId& id = call.call().request_id();
     if (PruneReceipts(head, id, now) + kBytesPerClient + kBytesPerReceipt + bytes.size() <= kMaxInlineReceiptBytes) {
-      return StoreInHead(head, id, std::move(bytes), now);
+      return StoreInHead(head, call, std::move(bytes), now);
     }
     *head.mutable_last_spill() = now.Stamp();
   }
   pb::ExpiringRow row;
   *row.mutable_written() = now.Stamp();
   row.set_outcome(std::move(bytes));
-  row.set_fingerprint(FingerprintOf(call));
+  row.set_fingerprint(HashOfMessage(call));
+  if (by == ReceiptId::kRequestId) row.set_request_fingerprint(FingerprintOf(call).bits);
   record.Put(ReceiptKey(record, call.call(), by), row.SerializeAsString());
 }
 

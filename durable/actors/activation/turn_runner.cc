@@ -42,8 +42,9 @@ std::optional<AskId> StableIdOf(const actor::v1::Call& call) {
     return AskId(hash.high64, hash.low64);
   }
   if (!call.has_request_id()) return std::nullopt;
-  const std::string& client = call.request_id().client();
-  return AskId(XXH3_64bits(client.data(), client.size()), call.request_id().sequence());
+  // With the nonce, the asks of two copies of a client get different message IDs.
+  const actor::v1::CallId& id = call.request_id();
+  return AskId(XXH3_64bits_withSeed(id.client().data(), id.client().size(), id.nonce()), id.sequence());
 }
 
 // The key includes the actor's name, because two actors may get the same idempotency key.
@@ -332,6 +333,12 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::
     ask = calls_.Finish(ask, *std::move(receipt.result));
     return true;
   }
+  // If a copy of its client has an ask in this batch, this one waits for the next. It can then be refused before its
+  // handler has run, so that its caller may send it again.
+  const auto displaces = [&](const WaitingCall& earlier) {
+    return MayDisplace(earlier.call.call().request_id(), ask->call.call().request_id());
+  };
+  if (durable_ && std::any_of(calls_.asks().begin(), ask, displaces)) return false;
   // An ask that has crashed a host is a suspect, and has a batch of its own.
   if (!now.IsWaitingFor(owner_.crashes_expire_ms)) owner_.crashes.clear();
   const auto crashes =

@@ -169,6 +169,8 @@ Task<api::DeleteActorResponse> Inspect(Inspection inspection, api::DeleteActorRe
   }
   const CallResult result = co_await CallOwner(inspection, std::move(call));
   if (!result.ok()) {
+    // The client needs the details to take a new ID.
+    if (ErrorOfCall(result.status()).reason() == CallError::REQUEST_ID_IN_USE) co_return result.status();
     const bool maybe = ErrorOfCall(result.status()).delivery() != CallError::NOT_DELIVERED;
     co_return absl::Status(result.status().code(),
                            absl::StrCat(CauseOf(result.status()), maybe ? "; the actor may have been deleted" : ""));

@@ -28,6 +28,7 @@ void SetRequestOfAnswer(const RequestId& id, AnsweredRequests::Entry entry, inte
   row.set_client_low(id.client.low);
   row.set_sequence(id.sequence);
   row.set_first_unacked(id.first_unacked);
+  row.set_fingerprint(id.fingerprint.bits);
 }
 
 }  // namespace
@@ -49,7 +50,10 @@ absl::StatusOr<AnsweredRequests> AnsweredRequests::Restore(const std::vector<Ans
     Entry entry;
     for (internal::v1::ShardAnswers::Answer& answer : *answers.mutable_answers()) {
       entry = {raft::LogIndex(answer.entry()), answer.clock()};
-      const RequestId id{{answer.client_high(), answer.client_low()}, answer.sequence(), answer.first_unacked()};
+      const RequestId id{{answer.client_high(), answer.client_low()},
+                         answer.sequence(),
+                         answer.first_unacked(),
+                         {answer.fingerprint()}};
       // The client had been forgotten by then, with all that it had done before.
       const auto known = restored.by_id_.find(id.client);
       if (answer.is_new_client() && known != restored.by_id_.end()) {
@@ -80,9 +84,10 @@ AnsweredRequests::Known AnsweredRequests::Find(const RequestId& id, uint64_t clo
                                                std::vector<WriteOutcome>& outcomes) const {
   const auto client = by_id_.find(id.client);
   if (client == by_id_.end()) return Known::kNew;
-  if (id.sequence < client->second->first_unacked) return Known::kForgotten;
+  if (id.sequence < client->second->first_unacked) return Known::kInUse;
   const auto answer = client->second->answers.find(id.sequence);
   if (answer == client->second->answers.end() || answer->second.entry.clock + kKept < clock) return Known::kNew;
+  if (!answer->second.fingerprint.MayEqual(id.fingerprint)) return Known::kInUse;
   outcomes = answer->second.outcomes;
   return Known::kAnswered;
 }
@@ -115,7 +120,7 @@ void AnsweredRequests::Add(const RequestId& id, Entry entry, const std::vector<W
   const bool is_new = Remember(id, entry, std::move(kept));
   row.set_is_new_client(is_new);
   // Requests overtake each other. What counts is what the client has said so far.
-  SetRequestOfAnswer({id.client, id.sequence, clients_.back().first_unacked}, entry, row);
+  SetRequestOfAnswer({id.client, id.sequence, clients_.back().first_unacked, id.fingerprint}, entry, row);
   unsaved_bytes_ += row.ByteSizeLong();
 }
 
@@ -142,7 +147,7 @@ bool AnsweredRequests::Remember(const RequestId& id, Entry entry, std::vector<Wr
   client.first_unacked = std::max(client.first_unacked, id.first_unacked);
   client.last = entry;
   client.answers.erase(client.answers.begin(), client.answers.lower_bound(client.first_unacked));
-  client.answers[id.sequence] = {entry, std::move(outcomes)};
+  client.answers[id.sequence] = {entry, id.fingerprint, std::move(outcomes)};
   return is_new;
 }
 
@@ -184,7 +189,7 @@ std::vector<AnswersRow> AnsweredRequests::Export(uint64_t clock) const {
     for (const auto& [sequence, answer] : client.answers) {
       if (answer.entry.clock + kKept < clock) continue;
       internal::v1::ShardAnswers::Answer& row = *by_entry[answer.entry.index].add_answers();
-      SetRequestOfAnswer({client.id, sequence, client.first_unacked}, answer.entry, row);
+      SetRequestOfAnswer({client.id, sequence, client.first_unacked, answer.fingerprint}, answer.entry, row);
       for (const WriteOutcome& outcome : answer.outcomes) EncodeOutcome(outcome, *row.add_outcomes());
     }
   }

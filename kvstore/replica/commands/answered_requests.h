@@ -1,5 +1,5 @@
 // Remembers what a shard answered to the latest writes, so that a write which comes again is not done again, but gets
-// its former answer.
+// its former answer. Another write with the same ID, which a copy of the client has sent, has another fingerprint.
 //
 // All copies must remember the same, or a write would be done on one of them and not on another. So what is known
 // follows from the entries of the log alone, also after a restart, when it is read back from the rows that were written
@@ -63,8 +63,8 @@ class AnsweredRequests {
 
   enum class Known {
     kNew,
-    kAnswered,   // `outcomes` is the answer
-    kForgotten,  // it was answered, and its client has said that it has the answer
+    kAnswered,  // `outcomes` is the answer
+    kInUse,     // the ID is that of another write, or its client has said that it has the answer
   };
   Known Find(const RequestId& id, uint64_t clock, std::vector<WriteOutcome>& outcomes) const;
   void Add(const RequestId& id, Entry entry, const std::vector<WriteOutcome>& outcomes);
@@ -85,6 +85,7 @@ class AnsweredRequests {
  private:
   struct Answer {
     Entry entry;
+    Fingerprint fingerprint;
     std::vector<WriteOutcome> outcomes;
   };
   struct Client {

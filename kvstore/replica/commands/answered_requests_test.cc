@@ -36,7 +36,7 @@ TEST(AnsweredRequestsTest, WhatTheClientHasIsForgottenAndNotNew) {
   AnsweredRequests answered;
   answered.Add({{1, 1}, 1, 1}, At(1, 0), Version(1));
   answered.Add({{1, 1}, 3, 2}, At(2, 0), Version(2));
-  EXPECT_EQ(Find(answered, {{1, 1}, 1, 1}, 0), Known::kForgotten);
+  EXPECT_EQ(Find(answered, {{1, 1}, 1, 1}, 0), Known::kInUse);
   EXPECT_EQ(Find(answered, {{1, 1}, 2, 1}, 0), Known::kNew) << "it is under way";
   EXPECT_EQ(Find(answered, {{1, 1}, 3, 2}, 0), Known::kAnswered);
 }
@@ -49,7 +49,7 @@ TEST(AnsweredRequestsTest, AnExportKnowsTheSameWithoutTheAcknowledgedAnswers) {
   ASSERT_EQ(rows.size(), 1);
   EXPECT_LT(rows[0].row.size(), 200);
   AnsweredRequests child = AnsweredRequests::Restore(rows, {}).value();
-  EXPECT_EQ(Find(child, {{1, 1}, 998, 1}, 1000), Known::kForgotten);
+  EXPECT_EQ(Find(child, {{1, 1}, 998, 1}, 1000), Known::kInUse);
   std::vector<WriteOutcome> outcomes;
   EXPECT_EQ(child.Find({{1, 1}, 999, 1}, 1000, outcomes), Known::kAnswered);
   EXPECT_EQ(outcomes.at(0).version, 999);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/replica/commands/checksum_command.h"
@@ -41,7 +42,7 @@ constexpr CommandType kCommandTypes[] = {
 };
 
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
-constexpr char kNewestFormat = replica::kDiskSpaceFormat;
+constexpr char kNewestFormat = replica::kFingerprintFormat;
 constexpr char kOldestFormat = 2;
 constexpr size_t kHeader = 9;
 
@@ -160,12 +161,14 @@ void EncodeWrites(const WriteKeys& request, internal::v1::ShardWriteKeys& out) {
   out.set_client_low(request.id.client.low);
   out.set_sequence(request.id.sequence);
   out.set_first_unacked(request.id.first_unacked);
+  out.set_fingerprint(request.id.fingerprint.bits);
   if (request.part != nullptr) EncodeTxnPart(*request.part, *out.mutable_part());
 }
 
 WriteKeys DecodeWrites(internal::v1::ShardWriteKeys& from) {
-  WriteKeys request{.all_or_none = from.all_or_none(),
-                    .id = {{from.client_high(), from.client_low()}, from.sequence(), from.first_unacked()}};
+  WriteKeys request{
+      .all_or_none = from.all_or_none(),
+      .id = {{from.client_high(), from.client_low()}, from.sequence(), from.first_unacked(), {from.fingerprint()}}};
   request.writes.reserve(static_cast<size_t>(from.writes_size()));
   for (ShardWriteKey& write : *from.mutable_writes()) request.writes.push_back(Get(write));
   if (from.has_part()) request.part = std::make_shared<TxnPart>(DecodeTxnPart(from.part()));
@@ -257,11 +260,14 @@ KeyChange DecodeChange(internal::v1::ShardChange& from) {
           .txn_continues = from.txn_continues()};
 }
 
-std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests, bool scales_limits) {
+std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests, uint32_t cluster_version) {
   internal::v1::ShardCommand command;
-  char format = scales_limits ? replica::kSplitFormat : replica::kBaseFormat;
+  char format = cluster_version >= kSplitVersion ? replica::kSplitFormat : replica::kBaseFormat;
   for (const WriteKeys* request : requests) {
-    EncodeWrites(*request, *command.add_requests());
+    internal::v1::ShardWriteKeys& encoded = *command.add_requests();
+    EncodeWrites(*request, encoded);
+    if (cluster_version < kFingerprintVersion) encoded.clear_fingerprint();
+    if (encoded.fingerprint() != 0) format = std::max(format, replica::kFingerprintFormat);
     if (request->part != nullptr) format = std::max(format, FormatOfPart(*request));
     for (const WriteKey& write : request->writes) format = std::max(format, FormatOf(write));
   }
@@ -280,7 +286,7 @@ absl::Status CheckEntrySize(const WriteKeys& request) {
   constexpr size_t kMaxEncodingOverhead = 128;  // for each write, and for the request
   const size_t upper_bound = PayloadBytesOf(request) + (request.writes.size() + 1) * kMaxEncodingOverhead;
   if (upper_bound <= kMaxEntryBytes) return absl::OkStatus();
-  const size_t bytes = EncodeCommand(/*clock=*/0, {&request}).size();
+  const size_t bytes = EncodeCommand(/*clock=*/0, {&request}, kNewestClusterVersion).size();
   if (bytes <= kMaxEntryBytes) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("the writes to one shard have ", bytes, " bytes including their conditions; at most ",
@@ -344,6 +350,7 @@ absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
   }
   command.requests.reserve(static_cast<size_t>(from.requests_size()));
   for (internal::v1::ShardWriteKeys& request : *from.mutable_requests()) {
+    if (format < replica::kFingerprintFormat) request.clear_fingerprint();
     if (format < replica::kTransactionsFormat) request.clear_part();
     if (format < replica::kProgressFormat && request.has_part()) request.mutable_part()->clear_age_micros();
     if (request.has_part() && !IsValidTxnPart(request.part()))

@@ -15,6 +15,7 @@
 //   9  the seal of a shard that splits; any such entry sets AppliedPoint::scaled_limits, so writes get it when they may
 //  10  the withdrawal of a split and the attempt that a seal belongs to, an early trim of the history, the cleanup of
 //      what a child has inherited, and the verdict kGuardOutdated
+//  11  the fingerprints of writes
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 
@@ -35,6 +36,7 @@ inline constexpr char kTransactionsFormat = 7;  // cluster version 11
 inline constexpr char kProgressFormat = 8;      // cluster version 12
 inline constexpr char kSplitFormat = 9;         // cluster version 14
 inline constexpr char kDiskSpaceFormat = 10;    // cluster version 15
+inline constexpr char kFingerprintFormat = 11;  // cluster version 16
 
 class LockTable;
 class ShardHistory;

@@ -220,8 +220,8 @@ struct TxnPart {
 };
 
 // The answer comes once the writes are durable: an outcome for each, in their order.
-// Errors: kResourceExhausted and kUnavailable, nothing was done; kUnknown, the outcome is unknown; kAlreadyExists, a
-//         write with this id was answered, and its client has said that it has the answer.
+// Errors: kResourceExhausted and kUnavailable, nothing was done; kUnknown, the outcome is unknown; kAlreadyExists,
+//         nothing was done, because the ID belongs to another write or has been acknowledged.
 struct WriteKeys {
   using Result = std::vector<WriteOutcome>;
   std::vector<WriteKey> writes;

@@ -164,8 +164,6 @@ struct ReplicaHost {
   // The bytes of all logs of the node that are applied and not cut yet.
   std::shared_ptr<std::atomic<size_t>> uncut_bytes = std::make_shared<std::atomic<size_t>>(0);
   LimitScale scale = {};
-  // Whether the cluster version lets a leader set AppliedPoint::scaled_limits. Null: never.
-  std::shared_ptr<const std::atomic<bool>> scales_replicated_limits = nullptr;
   std::shared_ptr<const MapFacts> map = std::make_shared<MapFacts>();
   size_t max_unapplied_bytes = 8 << 20;  // see ShardStateMachine::backlogged
   std::shared_ptr<ShardListener> listener = nullptr;

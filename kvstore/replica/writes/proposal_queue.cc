@@ -271,8 +271,8 @@ raft::Proposed ProposalQueue::ProposeEntry(raft::Raft& raft, const std::vector<W
                                            const ShardClock& clock, Instant now) const {
   std::vector<const WriteKeys*> command(entry.size());
   std::ranges::transform(entry, command.begin(), [](const Waiting* waiting) { return &waiting->write; });
-  const bool scales_limits = scales_replicated_limits_ != nullptr && *scales_replicated_limits_;
-  return raft.Propose(EncodeCommand(clock.Now(now), command, scales_limits));
+  return raft.Propose(
+      EncodeCommand(clock.Now(now), command, cluster_version_ == nullptr ? 0 : cluster_version_->load()));
 }
 
 void ProposalQueue::MarkProposed(const std::vector<Waiting*>& entry, const raft::Proposed& proposed) {
@@ -325,8 +325,10 @@ void ProposalQueue::ReplyWithOutcomes(std::vector<Proposal>& proposals, const st
     Reply<Outcomes>& reply = proposals[i].reply;
     const Outcomes& answer = outcomes.at(i);
     if (answer.empty()) {
-      // The request is a duplicate. Its outcomes were dropped when the client acknowledged them.
-      reply(absl::AlreadyExistsError("this request ID was already acknowledged"));
+      // AnsweredRequests::Known::kInUse.
+      reply(absl::AlreadyExistsError(
+          "this request ID belongs to another write, or has been acknowledged; nothing was done; give each write its "
+          "own ID"));
     } else if (answer.front().progress == TxnProgress::kBlocked) {
       // The leader did not foresee that lock, as after an election. The router's retry waits in ParkedWrites.
       reply(absl::UnavailableError("a key is locked by a transaction; nothing was done"));

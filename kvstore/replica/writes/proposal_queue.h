@@ -52,10 +52,10 @@ class ProposalQueue {
   // Stands for what ParkedWrites has reserved for a write, such as the rows of a Lock. Destroying it releases that.
   using ClaimGuard = std::shared_ptr<void>;
 
-  // ReplicaHost explains the arguments.
+  // ReplicaHost explains the arguments. Without `cluster_version`, entries have the oldest format that fits.
   explicit ProposalQueue(ShardId shard, Tracer* tracer = nullptr, LimitScale scale = {},
-                         const std::atomic<bool>* scales_replicated_limits = nullptr)
-      : shard_(shard), tracer_(tracer), scale_(scale), scales_replicated_limits_(scales_replicated_limits) {}
+                         const std::atomic<uint32_t>* cluster_version = nullptr)
+      : shard_(shard), tracer_(tracer), scale_(scale), cluster_version_(cluster_version) {}
 
   // Rejects the write if the queue is full. `claim` is kept until the write is answered. `intent` has the steps that a
   // Commit or Finish will run, if they are known. A write `may_overtake` if it needs no queued one to unlock its rows.
@@ -144,7 +144,7 @@ class ProposalQueue {
   const ShardId shard_;
   Tracer* const tracer_;
   const LimitScale scale_;
-  const std::atomic<bool>* const scales_replicated_limits_;
+  const std::atomic<uint32_t>* const cluster_version_;
   // The writes that are not in the log yet, in the order in which they will be proposed. The urgent ones come first.
   std::vector<Waiting> waiting_;
   size_t waiting_bytes_ = 0;  // the sum of their Cost::bytes

@@ -24,7 +24,7 @@ import grpc
 import troupe
 from troupe import _loop, _sockets
 from troupe._channel import Channel, StatusError
-from troupe._connection import Connection
+from troupe._connection import Attempts, Connection, Rpc
 from troupe._hosts import static_target
 from troupe._proto import (
     actor_pb2,
@@ -37,7 +37,8 @@ from troupe._proto import (
     virtual_pb2,
     worker_pools_pb2,
 )
-from troupe._retry import RequestIds
+from troupe._request_ids import RequestIds
+from troupe._retry import Retry, refused_id
 
 CallError = actor_pb2.CallError
 SDK = pathlib.Path(troupe.__file__).parent.parent
@@ -256,6 +257,31 @@ class RetryTest(ScriptedNode):
             await write
         with self.assertRaises(troupe.ClosedError):
             await self.client.get("k")
+
+    async def test_a_batch_changes_its_id_as_often_as_it_is_refused_and_keeps_its_order(self) -> None:
+        done, refused, busy = troupe.Code.OK, troupe.Code.ALREADY_EXISTS, troupe.Code.UNAVAILABLE
+        rounds = [[refused, done, busy, refused], [done, refused, done], [done]]
+
+        async def answer(requests, _):
+            codes = zip(requests[-1].writes, rounds[len(requests) - 1], strict=True)
+            outcomes = [{"code": code, "version": 0 if code else int(write.key)} for write, code in codes]
+            return kv_pb2.BatchWriteResponse(outcomes=outcomes)
+
+        requests = self.serve("BatchWrite", kv_pb2.BatchWriteRequest, answer)
+        self.assertEqual(await self.client.batch_write([troupe.Put(key, "") for key in "1234"]), [1, 2, 3, 4])
+        self.assertEqual([b"".join(write.key for write in each.writes) for each in requests], [b"1234", b"134", b"3"])
+        self.assertEqual(len({each.request_id.client for each in requests}), len(rounds))
+
+    def test_a_write_that_is_open_at_another_node_gets_no_new_id(self) -> None:
+        ids, request, later = RequestIds(), kv_pb2.SetRequest(), kv_pb2.RequestId()
+        with ids.assign(request.request_id) as write_id:
+            sent = request.SerializeToString()
+            attempts = Attempts(Rpc("/Kv/Set", kv_pb2.SetResponse, Retry.WRITE), request, 30, None, write_id)
+            attempts.hedged = True
+            self.assertRaises(troupe.UnknownOutcomeError, attempts.conclude, attempts.record(refused_id()))
+        self.assertEqual(request.SerializeToString(), sent)
+        with ids.assign(later):
+            self.assertNotEqual(later.client, request.request_id.client)
 
     def test_a_slow_write_does_not_push_later_ones_out_of_the_window(self):
         ids, slow, later = RequestIds(), kv_pb2.RequestId(), kv_pb2.RequestId()

@@ -6,6 +6,7 @@ import copy
 import dataclasses
 import math
 import time
+from typing import Any
 
 from ._connection import Connection, Rpc, time_left
 from ._encoding import Duration
@@ -90,6 +91,9 @@ class Appender:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self._start_over()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Appender, (self._connection,)
 
     def _start_over(self) -> None:
         self._owner = Owner()

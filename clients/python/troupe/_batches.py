@@ -8,7 +8,7 @@ from ._connection import Connection, Rpc, time_left
 from ._encoding import BadValueError, Data, Duration, to_bytes, to_millis
 from ._key_calls import KeyCalls, KeyRpc
 from ._proto import kv_pb2
-from ._retry import UNANSWERED, Failure, Retry
+from ._retry import UNANSWERED, Failure, Retry, refused_id
 from .errors import (
     Code,
     FailedPreconditionError,
@@ -114,17 +114,28 @@ def _write(write: Put | Delete, field: str) -> kv_pb2.BatchWriteRequest.Write:
 async def write_each(
     calls: KeyCalls, writes: Iterable[Put | Delete], timeout: Duration | None
 ) -> list[int | TroupeError]:
-    """While a shard has not answered, the whole request is retried. Its ID keeps the others from applying it twice."""
+    """While a shard has not answered, the whole request is retried. Its ID keeps the others from applying it twice.
+
+    If a shard refuses that ID, the request gets a new one, and keeps only the writes that have no result.
+    """
     request = kv_pb2.BatchWriteRequest(
         writes=[_write(each, f"writes[{i}]") for i, each in enumerate(writes)], not_atomic=True
     )
     if not request.writes:
         return []
     results: dict[int, int | TroupeError] = {}
+    count = len(request.writes)
+    # For each write of the request, its place among `writes`.
+    places = list(range(count))
+
+    def drop_settled() -> None:
+        for position in reversed(range(len(places))):
+            if places[position] in results:
+                del places[position], request.writes[position]
 
     def collect(response: kv_pb2.BatchWriteResponse) -> Failure | None:
         failures = []
-        for i, outcome in enumerate(response.outcomes):
+        for i, outcome in zip(places, response.outcomes, strict=False):
             if i in results:
                 continue
             error = error_for(outcome.code, outcome.message)
@@ -132,21 +143,23 @@ async def write_each(
                 results[i] = outcome.version
             elif error.code in (Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED):
                 failures.append(Failure(error, transient=True))
+            elif error.code == Code.ALREADY_EXISTS:
+                failures.append(refused_id())
             elif error.code in UNANSWERED:
                 failures.append(Failure(error, transient=True, in_doubt=True))
             else:
                 results[i] = error
                 if isinstance(error, FailedPreconditionError) and outcome.HasField("state"):
                     error.version = outcome.state.version
-        return max(failures, key=lambda each: each.in_doubt, default=None)
+        return max(failures, key=lambda each: (each.in_doubt, each.id_in_use), default=None)
 
     try:
-        await calls.write(_BATCH_WRITE, request.writes[0].key, request, timeout, check=collect)
+        await calls.write(_BATCH_WRITE, request.writes[0].key, request, timeout, collect, drop_settled)
     except TroupeError as error:
         if not results:
             raise
-        return [results.get(i, error) for i in range(len(request.writes))]
-    return [results[i] for i in range(len(request.writes))]
+        return [results.get(i, error) for i in range(count)]
+    return [results[i] for i in range(count)]
 
 
 async def delete_range(connection: Connection, prefix: bytes, all_keys: bool, timeout: Duration | None) -> int:

@@ -4,37 +4,47 @@ import contextlib
 import logging
 from collections.abc import Iterator, Sequence
 
-from ._channel import CLUSTER_HEADER, Call, Channel, Metadata, StatusError
+from ._channel import CLUSTER_HEADER, Call, Channel, Cluster, Metadata, StatusError
 
 log = logging.getLogger("troupe")
 
+_NO_ANSWER = Cluster("", "")
+
 
 class ClusterBinding:
-    """The first cluster that answers, until every endpoint has answered as one other cluster."""
+    """The first cluster that answers, until every endpoint has answered as one other cluster that replaces it."""
 
     def __init__(self, endpoints: Sequence[str]) -> None:
         self.id = ""
-        self._answers = dict.fromkeys(endpoints, "")
+        self._answers = dict.fromkeys(endpoints, _NO_ANSWER)
 
     def last_answer(self, endpoint: str) -> str:
-        """The cluster that has last answered there, or an empty string."""
-        return self._answers.get(endpoint, "")
+        """The ID of the cluster that has last answered there, or an empty string."""
+        return self._answers.get(endpoint, _NO_ANSWER).id
 
-    def observe(self, endpoint: str, cluster: str) -> None:
+    def observe(self, endpoint: str, cluster: Cluster | None) -> None:
         """Only the answers of endpoints count, and not those at other addresses that the nodes advertise."""
         if not cluster or endpoint not in self._answers or self._answers[endpoint] == cluster:
             return
         self._answers[endpoint] = cluster
-        self.id = self.id or cluster
-        if cluster == self.id:
+        self.id = self.id or cluster.id
+        if cluster.id == self.id:
             return
-        if set(self._answers.values()) == {cluster}:
+        if any(each.id != cluster.id for each in self._answers.values()):
+            log.warning("%s belongs to cluster %s, but this client uses cluster %s", endpoint, cluster.id, self.id)
+        # The nodes of a cluster do not learn at the same moment that its restore has finished.
+        elif any(each.replaces == self.id for each in self._answers.values()):
             log.warning(
-                "every endpoint now belongs to cluster %s, so this client has left cluster %s", cluster, self.id
+                "every endpoint now belongs to cluster %s, so this client has left cluster %s", cluster.id, self.id
             )
-            self.id = cluster
+            self.id = cluster.id
         else:
-            log.warning("%s belongs to cluster %s, but this client uses cluster %s", endpoint, cluster, self.id)
+            log.warning(
+                "every endpoint now belongs to cluster %s, but no finished restore or recovery has made that from this "
+                "client's cluster %s; restart the client if it should use the new cluster",
+                cluster.id,
+                self.id,
+            )
 
 
 class BoundChannel:

@@ -21,6 +21,7 @@ from .errors import Code, FailedPreconditionError
 
 Metadata = tuple[tuple[str, str], ...]
 CLUSTER_HEADER = "troupe-cluster"
+_REPLACES_HEADER = "troupe-replaces"
 
 _OPTIONS: list[tuple[str, int | str]] = [
     ("grpc.max_receive_message_length", 16 << 20),
@@ -78,20 +79,28 @@ class Pem(NamedTuple):
     cert: bytes | None
 
 
+class Cluster(NamedTuple):
+    id: str
+    # The ID of the cluster from which a finished restore or a recovery has made this one, or empty.
+    replaces: str
+
+
 class Reply(NamedTuple):
     message: bytes
-    # The ID of the node's cluster. Empty for release 0.5 and older, and after the first message of a stream.
-    cluster: str
+    # That of the node. None for release 0.5 and older, and after the first message of a stream.
+    cluster: Cluster | None
 
 
-def _cluster_in(metadata: Any) -> str:
-    return next((value for name, value in metadata or () if name == CLUSTER_HEADER), "")
+def _cluster_in(metadata: Any) -> Cluster | None:
+    # In some releases, gRPC's Metadata is a mapping whose `keys` gives pairs.
+    values = dict(iter(metadata or ()))
+    return Cluster(values[CLUSTER_HEADER], values.get(_REPLACES_HEADER, "")) if CLUSTER_HEADER in values else None
 
 
 class StatusError(Exception):
     """The status of a failed call. `details` is a serialized google.rpc.Status, or empty."""
 
-    def __init__(self, code: int, message: str, details: bytes = b"", cluster: str = "") -> None:
+    def __init__(self, code: int, message: str, details: bytes = b"", cluster: Cluster | None = None) -> None:
         super().__init__(code, message, details, cluster)
         self.code, self.message, self.details, self.cluster = code, message, details, cluster
 

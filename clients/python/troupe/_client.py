@@ -1,6 +1,7 @@
 """The asyncio client."""
 
 import asyncio
+import copy
 import math
 import os
 import time
@@ -39,6 +40,8 @@ class AsyncClient(KeyValue):
 
     Key requests go to the leader of their shard, at the address that it advertises. With `endpoints_only`, the client
     connects only to its endpoints. Without endpoints, $TROUPE_ENDPOINTS_ONLY can set that too.
+
+    A pickled or copied client is a new client with the same settings.
     """
 
     def __init__(
@@ -63,6 +66,9 @@ class AsyncClient(KeyValue):
         self._name = name
         self._publisher = _pubsub.Publisher(self._connection)
         self._appender = Appender(self._connection)
+
+    def __copy__(self) -> Self:
+        return copy.deepcopy(self)
 
     async def close(self) -> None:
         """Ends all calls, feeds and services at once. Leases are no longer renewed, and expire.

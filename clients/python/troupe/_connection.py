@@ -15,10 +15,11 @@ from ._callers import calling_as
 from ._channel import Channel, Pem, StatusError
 from ._credentials import Credentials
 from ._encoding import Duration, to_seconds
-from ._fork import keep_forever, on_fork
+from ._fork import keep_forever, notice_fork, on_fork
 from ._proto import kv_pb2
 from ._relay import RelayedChannel
-from ._retry import Failure, RequestIds, Retry, classify, final_error, pauses
+from ._request_ids import RequestIds, WriteId
+from ._retry import Failure, Retry, classify, final_error, pauses
 from ._tracing import trace, with_traceparent
 from ._watchdog import Watchdog
 from ._workflow_guard import check_outside_workflow
@@ -75,13 +76,15 @@ _GET_LIMITS = Rpc("/troupe.kv.v1.KvService/GetLimits", kv_pb2.GetLimitsResponse)
 
 
 class Attempts(Generic[R]):
-    """The time limits of one call, and what its failed attempts have shown."""
+    """The time limits of one call, and what its failed attempts have shown. `write_id` is the ID in the request."""
 
-    def __init__(self, rpc: Rpc[R], request: Any, budget: float, check: Check[R] | None) -> None:
+    def __init__(
+        self, rpc: Rpc[R], request: Any, budget: float, check: Check[R] | None, write_id: WriteId | None = None
+    ) -> None:
         if budget == math.inf:
             raise InvalidArgumentError("the timeout must be a finite number of seconds")
-        self.rpc, self.request, self._check = rpc, request, check
-        has_id = hasattr(request, "request_id") and request.HasField("request_id")
+        self.rpc, self.request, self._check, self._write_id = rpc, request, check, write_id
+        has_id = write_id is not None
         self.budget = min(budget, _MAX_RETRY_TIME) if has_id else budget
         self.deadline = time.monotonic() + self.budget
         # The monotonic clock stands still while the machine is suspended, but the cluster's does not.
@@ -104,12 +107,22 @@ class Attempts(Generic[R]):
         if self._check and not isinstance(result, Failure):
             result = self._check(result) or result
         if isinstance(result, Failure):
+            if result.id_in_use and self._write_id:
+                result = self._replace_id(self._write_id, result)
             # What a node has answered, such as a lost quorum, says more than another node's refused connection.
             if result.connected or self.failure is None or not self.failure.connected:
                 self.failure = result
             if result.in_doubt and self.rpc.retry is not Retry.READ:
                 self.doubt = self.doubt or result.error
         return result
+
+    def _replace_id(self, write_id: WriteId, refusal: Failure) -> Failure:
+        """Under a new ID, the cluster cannot recognize an earlier attempt, so none of those may have taken effect."""
+        write_id.abandon()
+        if self.hedged or (not write_id.is_repeatable and (self.doubt or refusal.in_doubt)):
+            return dataclasses.replace(refusal, in_doubt=True)
+        write_id.renew()
+        return dataclasses.replace(refusal, transient=True)
 
     def conclude(self, result: R | Failure) -> R:
         if isinstance(result, Failure):
@@ -151,6 +164,8 @@ class Connection:
     """Sends all calls to one node, and moves on to the next when that one fails."""
 
     _all: "weakref.WeakSet[Connection]" = weakref.WeakSet()
+    # The tasks of all services, feeds, leases and locks, which must run between calls too.
+    lasting_tasks: "weakref.WeakSet[asyncio.Task[None]]" = weakref.WeakSet()
     _grpc_was_used = False
     _channel_type = Channel
 
@@ -165,6 +180,10 @@ class Connection:
         self._start_over()
         Connection._all.add(self)
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy is a new connection with the same settings."""
+        return Connection, (self.endpoints, self.credentials, self.timeout, self._spread)
+
     def _start_over(self) -> None:
         # The program may have given `random` the same seed in all its processes.
         self.node = random.SystemRandom().randrange(len(self.endpoints)) if self._spread else 0
@@ -177,8 +196,7 @@ class Connection:
         self._tasks: set[asyncio.Task[None]] = set()
         # The `stop` methods of the services that run handlers.
         self.service_stops: set[Callable[[], Awaitable[None]]] = set()
-        # For each consumer loop: what commits its progress, and its topic and consumer.
-        self.consumer_flushes: dict[Callable[[], Awaitable[None]], tuple[str, str]] = {}
+        self._consumer_flushes: dict[Callable[[], Awaitable[None]], tuple[str, str]] = {}
         self._watchdog = Watchdog(len(self.endpoints), self._serves, self.spawn)
 
     @classmethod
@@ -189,6 +207,13 @@ class Connection:
         for connection in cls._all:
             keep_forever(*connection._tasks)
             connection._start_over()
+        cls.lasting_tasks.clear()
+
+    @property
+    def consumer_flushes(self) -> dict[Callable[[], Awaitable[None]], tuple[str, str]]:
+        """For each consumer loop: what commits its progress, and its topic and consumer."""
+        notice_fork()
+        return self._consumer_flushes
 
     def budget(self, timeout: Duration | None) -> float:
         budget = self.timeout if timeout is None else to_seconds(timeout, "timeout")
@@ -210,7 +235,15 @@ class Connection:
         task.add_done_callback(self._tasks.discard)
         return task
 
+    def spawn_lasting(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Like `spawn`, for work that the program has asked for."""
+        task = self.spawn(work)
+        self.lasting_tasks.add(task)
+        task.add_done_callback(self.lasting_tasks.discard)
+        return task
+
     def check_open(self) -> None:
+        notice_fork()
         check_outside_workflow()
         if self._closed:
             raise ClosedError("the client is closed")
@@ -225,6 +258,7 @@ class Connection:
         await asyncio.gather(*(stop() for stop in self.service_stops))
 
     async def close(self) -> None:
+        notice_fork()
         self._closed = True
         tasks = list(self._tasks)
         for task in tasks:
@@ -356,8 +390,8 @@ class Connection:
 
     async def write(self, rpc: Rpc[R], request: Any, timeout: Duration | None, *, hold: float = 0) -> R:
         """Calls with a new request ID."""
-        with self.request_ids.assign(request.request_id):
-            return await self.call(rpc, request, timeout, hold=hold)
+        with self.request_ids.assign(request.request_id) as write_id:
+            return await self.call(rpc, request, timeout, hold=hold, write_id=write_id)
 
     async def pages(self, rpc: Rpc[R], request: Any, timeout: Duration | None) -> AsyncIterator[R]:
         """Follows `next_page_token`. `timeout` applies to each page."""
@@ -369,10 +403,17 @@ class Connection:
             request.page_token = page.next_page_token
 
     async def call(
-        self, rpc: Rpc[R], request: Any, timeout: Duration | None, *, hold: float = 0, check: Check[R] | None = None
+        self,
+        rpc: Rpc[R],
+        request: Any,
+        timeout: Duration | None,
+        *,
+        hold: float = 0,
+        check: Check[R] | None = None,
+        write_id: WriteId | None = None,
     ) -> R:
         """`hold` is the time that a healthy node may take on purpose before it answers."""
-        attempts = Attempts(rpc, request, self.budget(timeout), check)
+        attempts = Attempts(rpc, request, self.budget(timeout), check, write_id)
         return attempts.conclude(await self.retry(attempts, hold=hold))
 
     async def retry(self, attempts: Attempts[R], *, hold: float = 0, stream: Streamer[R] | None = None) -> R | Failure:
@@ -384,6 +425,9 @@ class Connection:
             result = attempts.record(await self._attempt(node, attempts, hold, limit, stream))
             if not isinstance(result, Failure) or not result.transient:
                 return result
+            if result.id_in_use and time.monotonic() < attempts.last_start:
+                # The node is healthy, and the request has a new ID.
+                continue
             not_durable = rpc.retry is Retry.ACTOR and request.retry and result.error.reason == "CONNECTION_LOST"
             if result.in_doubt and rpc.retry is Retry.ACTOR:
                 request.retry = True

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import math
-import os
 import threading
 import time
 from typing import Self
@@ -13,6 +12,7 @@ from ._encoding import Duration, to_millis, to_seconds
 from ._fork import Owner
 from ._proto import coordination_pb2 as pb
 from ._proto import kv_pb2
+from ._request_ids import RequestIds
 from ._retry import Retry, pauses
 from ._streams import log
 from .errors import (
@@ -96,7 +96,7 @@ class Claim:
         return self._confirmed + self._ttl * _TRUSTED_SHARE - _now()
 
     def _keep(self, interval: float) -> None:
-        self._keeper = self._connection.spawn(self._confirm_every(interval))
+        self._keeper = self._connection.spawn_lasting(self._confirm_every(interval))
         self._keeper.add_done_callback(lambda _: self._lose())
         if interval < math.inf and len(self._connection.endpoints) == 1:
             hedger = self._connection.spawn(self._hedge_while_overdue())
@@ -201,14 +201,6 @@ async def grant(connection: Connection, ttl: float, keep_alive: bool, timeout: D
     raise DeadlineExceededError(f"the cluster answers too slowly for a lease of {ttl:g} s; use a longer ttl")
 
 
-def _new_request_id() -> kv_pb2.RequestId:
-    """All polls for one place have one ID, so that a delayed one cannot join the queue again after a release.
-
-    It has an identity of its own, because it may stay in use for longer than the client's other IDs.
-    """
-    return kv_pb2.RequestId(client=os.urandom(16), sequence=1, first_unacked=1)
-
-
 class AsyncLock(Claim):
     """A lock, held while `alive` is true. To fence a write, compare the version of `key` with `token`."""
 
@@ -223,7 +215,12 @@ class AsyncLock(Claim):
         self._place = asyncio.Event()
         # The token of the lease's place, while another process has that.
         self._foreign_token = 0
-        self._request = pb.AcquireLockRequest(name=name, lease=lease.id, request_id=_new_request_id())
+        self._request = pb.AcquireLockRequest(name=name, lease=lease.id)
+        # All polls for one place have one ID, so that a delayed one cannot join the queue again after a release. It has
+        # a client ID of its own, because it may stay in use for longer than the client's other IDs.
+        self._id = RequestIds().assign(self._request.request_id, self._forget_answer)
+        # Whether a poll has been answered under the present ID, so that the shard knows it.
+        self._answered = False
 
     async def release(self, *, timeout: Duration | None = None) -> None:
         """Hands the lock to the next waiter. If this fails, the release continues in the background."""
@@ -334,7 +331,10 @@ class AsyncLock(Claim):
 
     async def _poll(self, hold: float, timeout: Duration | None) -> bool:
         self._request.wait_ms = math.ceil(hold * 1000)
-        response = await self._connection.call(_ACQUIRE, self._request, timeout, hold=hold)
+        # A waiter that knows its token recognizes its place under any ID.
+        self._id.is_repeatable = bool(self.token)
+        response = await self._connection.call(_ACQUIRE, self._request, timeout, hold=hold, write_id=self._id)
+        self._answered = True
         self.key, token = response.entry.key, response.entry.token
         if response.joined_earlier and token != self.token:
             self.token, self._foreign_token = 0, token
@@ -342,19 +342,22 @@ class AsyncLock(Claim):
         self.token = token
         return response.acquired
 
+    def _forget_answer(self) -> None:
+        self._answered = False
+
     async def _check_foreign_place(self, timeout: float) -> None:
         with contextlib.suppress(NotFoundError):
             if await self._stored_token(self._connection, timeout) == self._foreign_token:
                 return
         self._foreign_token = 0
         # Under the old ID, the cluster would only repeat that it has not joined.
-        self._request.request_id.CopyFrom(_new_request_id())
+        self._id.renew()
 
     async def _settle(self, timeout: Duration | None) -> None:
         """Releases the lease's place if a node has shown it to be this attempt's."""
         budget = self._connection.budget(timeout)
         deadline = time.monotonic() + budget
-        if not self.token and not self._foreign_token:
+        if not self._answered:
             # An unanswered request could join after the release. Completing it makes it a duplicate.
             with contextlib.suppress(NotFoundError, InvalidArgumentError):
                 await self._poll(0, budget)

@@ -2,12 +2,13 @@
 
 import dataclasses
 import logging
+import math
 import os
 import re
 import ssl
 import time
 from pathlib import Path
-from typing import Self
+from typing import Any, Self
 
 from ._channel import Metadata, Pem
 from .errors import InvalidArgumentError
@@ -70,6 +71,10 @@ class Credentials:
         self.version = 0
         self._checked = time.monotonic()
         self._complaints: dict[str, str] = {}
+
+    def __getstate__(self) -> dict[str, Any]:
+        # A pickle may go to another machine, whose monotonic clock differs.
+        return {**vars(self), "_checked": -math.inf}
 
     @classmethod
     def from_environment(cls, tls: Tls | None, token: str | None, token_file: FileName | None) -> Self:

@@ -7,12 +7,14 @@ import asyncio
 import dataclasses
 import functools
 import time
+from collections.abc import Callable
 from typing import Any, TypeVar
 
 from ._binding import BoundChannel
 from ._connection import Attempts, Check, Connection, Rpc
 from ._encoding import Duration
 from ._fork import Owner
+from ._request_ids import WriteId
 from ._retry import UNANSWERED, Failure
 from ._routes import Routes
 from ._session import UNKNOWN_KIND, Session, StreamedCall
@@ -40,6 +42,9 @@ class KeyCalls:
         self._endpoints_only = endpoints_only
         self._start_over()
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return KeyCalls, (self._connection, self._endpoints_only)
+
     def _start_over(self) -> None:
         connection = self._connection
         self._owner = Owner()
@@ -57,20 +62,32 @@ class KeyCalls:
         ]
 
     async def write(
-        self, rpc: KeyRpc[R], key: bytes, request: Any, timeout: Duration | None, check: Check[R] | None = None
+        self,
+        rpc: KeyRpc[R],
+        key: bytes,
+        request: Any,
+        timeout: Duration | None,
+        check: Check[R] | None = None,
+        on_renewal: Callable[[], None] | None = None,
     ) -> R:
-        """Calls with a new request ID, which all attempts share."""
-        with self._connection.request_ids.assign(request.request_id):
-            return await self.call(rpc, key, request, timeout, check)
+        """Calls with a new request ID, which all attempts share unless a node refuses it."""
+        with self._connection.request_ids.assign(request.request_id, on_renewal) as write_id:
+            return await self.call(rpc, key, request, timeout, check, write_id)
 
     async def call(
-        self, rpc: KeyRpc[R], key: bytes, request: Any, timeout: Duration | None, check: Check[R] | None = None
+        self,
+        rpc: KeyRpc[R],
+        key: bytes,
+        request: Any,
+        timeout: Duration | None,
+        check: Check[R] | None = None,
+        write_id: WriteId | None = None,
     ) -> R:
         connection = self._connection
         # The calls in a session cannot have trace contexts of their own.
         if is_sampled() or request.ByteSize() > _MAX_STREAMED_BYTES:
-            return await connection.call(rpc, request, timeout, check=check)
-        attempts = Attempts(rpc, request, connection.budget(timeout), check)
+            return await connection.call(rpc, request, timeout, check=check, write_id=write_id)
+        attempts = Attempts(rpc, request, connection.budget(timeout), check, write_id)
         connection.check_open()
         if not self._owner.here:
             # The sessions stay with the parent of a fork.

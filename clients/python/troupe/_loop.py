@@ -7,10 +7,11 @@ import math
 import sys
 import threading
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, TypeVar
 
-from ._fork import keep_forever, on_fork
+from ._connection import Connection
+from ._fork import fork_in_c_is_ahead, keep_forever, notice_fork, on_fork
 from ._streams import log
 from ._workflow_guard import check_outside_workflow
 from .errors import ClosedError, DeadlineExceededError, TroupeError, UnknownOutcomeError
@@ -23,27 +24,49 @@ _BLOCKED = "the client's event loop is blocked; async handlers must not block it
 
 
 class _Loop:
+    """Its thread runs from `resume` until `pause`. Call both with `_lock`."""
+
     def __init__(self) -> None:
         created: concurrent.futures.Future[asyncio.AbstractEventLoop] = concurrent.futures.Future()
         # The loop has only weak references to its tasks.
         self.tasks: set[asyncio.Task[None]] = set()
-        self.thread = threading.Thread(target=self._serve, args=[created], name="troupe", daemon=True)
-        self.thread.start()
+        self._start(self._create, created)
         self.loop = created.result()
 
-    @staticmethod
-    def _serve(created: concurrent.futures.Future[asyncio.AbstractEventLoop]) -> None:
+    def _start(self, serve: Callable[..., None], argument: object) -> None:
+        self.thread = threading.Thread(target=serve, args=[argument], name="troupe", daemon=True)
+        self._paused = self._ended = False
+        self.thread.start()
+
+    def _create(self, created: concurrent.futures.Future[asyncio.AbstractEventLoop]) -> None:
         # If gevent has replaced the selector, that works only in the thread that has made it.
         try:
             created.set_result(loop := asyncio.new_event_loop())
         except Exception as error:
             created.set_exception(error)
-            return
+        else:
+            self._serve(loop)
+
+    def _serve(self, loop: asyncio.AbstractEventLoop) -> None:
         while True:
             try:
                 loop.run_forever()
             except (SystemExit, KeyboardInterrupt):
                 log.exception("a task or callback tried to end the client's event loop")
+            with _lock:
+                if self._paused:
+                    self._ended = True
+                    return
+
+    def pause(self) -> None:
+        """The thread ends soon. The loop keeps its tasks and connections."""
+        self._paused = True
+        self.loop.call_soon_threadsafe(self.loop.stop)
+
+    def resume(self) -> None:
+        self._paused = False
+        if self._ended:
+            self._start(self._serve, self.loop)
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = self.loop.create_task(work)
@@ -81,19 +104,22 @@ class _Completion:
 _shared: _Loop | None = None
 # A signal handler may make a call while its thread holds this.
 _lock = threading.RLock()
+# The number of running calls after which the loop is to pause.
+_pausing_calls = 0
 
 
 def _forget_parent() -> None:
-    global _shared, _lock
+    global _shared, _lock, _pausing_calls
     if _shared:
         keep_forever(_shared)
-    _shared, _lock = None, threading.RLock()
+    _shared, _lock, _pausing_calls = None, threading.RLock(), 0
 
 
 on_fork(_forget_parent)
 
 
 def check_thread() -> None:
+    notice_fork()
     check_outside_workflow()
     if _shared and threading.current_thread() is _shared.thread:
         raise RuntimeError("an async handler cannot use the blocking Client; use a plain function or `client.aio`")
@@ -106,7 +132,30 @@ def _loop() -> _Loop:
     check_thread()
     with _lock:
         _shared = _shared or _Loop()
+        _shared.resume()
         return _shared
+
+
+@contextlib.contextmanager
+def _pausing_afterwards() -> Iterator[None]:
+    """Ends the loop's thread after the last call, unless the program has started work that needs it.
+
+    If a thread holds the GIL or waits for it during a fork in C, the child hangs before it runs any Python code.
+    """
+    global _pausing_calls
+    notice_fork()
+    with _lock:
+        _pausing_calls += 1
+    try:
+        yield
+    finally:
+        with _lock:
+            _pausing_calls -= 1
+            idle = None if _pausing_calls or Connection.lasting_tasks else _shared
+            if idle:
+                idle.pause()
+        if idle and idle.thread is not threading.current_thread():
+            idle.thread.join(_MAX_LAG)
 
 
 def run(work: Coroutine[Any, Any, R], timeout: float = math.inf, undo: Callable[[R], None] | None = None) -> R:
@@ -114,6 +163,13 @@ def run(work: Coroutine[Any, Any, R], timeout: float = math.inf, undo: Callable[
 
     `undo` gets a result that comes too late for the caller.
     """
+    if fork_in_c_is_ahead():
+        with _pausing_afterwards():
+            return _run(work, timeout, undo)
+    return _run(work, timeout, undo)
+
+
+def _run(work: Coroutine[Any, Any, R], timeout: float, undo: Callable[[R], None] | None) -> R:
     try:
         shared = _loop()
     except BaseException:

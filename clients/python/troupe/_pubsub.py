@@ -97,6 +97,9 @@ class Publisher:
         self._sender: asyncio.Task[None] | None = None
         self._owner = Owner()
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Publisher, (self._connection,)
+
     async def publish(self, message: pb.TopicMessage, timeout: Duration | None) -> None:
         budget = self._connection.budget(timeout)
         if not self._owner.here:

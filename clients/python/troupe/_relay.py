@@ -50,14 +50,24 @@ async def _receive(reader: asyncio.StreamReader) -> Any:
         return None
 
 
+def _find_python() -> str:
+    """A program that embeds Python, such as uWSGI, puts its own path into `sys.executable`."""
+    if not getattr(sys, "frozen", False):
+        if "py" in os.path.basename(sys.executable or "").lower():
+            return sys.executable
+        for prefix in (sys.exec_prefix, sys.base_exec_prefix):
+            path = os.path.join(prefix, "bin", f"python{sys.version_info.major}.{sys.version_info.minor}")
+            if os.access(path, os.X_OK):
+                return path
+    raise FailedPreconditionError(f"gRPC cannot be used after this fork, and no Python is there to run it; {_REMEDY}")
+
+
 class _Relay:
     """The child's end. Requests are numbered, and an object in the relay has the number of the request that made it."""
 
     def __init__(self) -> None:
-        if getattr(sys, "frozen", False) or not sys.executable:
-            raise FailedPreconditionError(f"gRPC cannot be used after this fork; {_REMEDY}")
+        command = [_find_python(), "-B", "-c", _PROGRAM, os.path.dirname(__file__), *map(str, sys.path)]
         ours, theirs = socket.socketpair()
-        command = [sys.executable, "-B", "-c", _PROGRAM, os.path.dirname(__file__), *map(str, sys.path)]
         with theirs:
             try:
                 process = subprocess.Popen(

@@ -1,12 +1,9 @@
-"""The rules for retries: what a failure means, how long to pause, and the IDs that make a retry safe."""
+"""The rules for retries: what a failure means, and how long to pause."""
 
-import contextlib
 import dataclasses
 import enum
-import os
 import random
 from collections.abc import Iterator
-from typing import Any
 
 from ._channel import StatusError
 from ._doubt import with_unknown_outcome
@@ -24,7 +21,6 @@ from .errors import (
 
 _CallError = actor_pb2.CallError
 UNANSWERED = (Code.UNAVAILABLE, Code.UNKNOWN, Code.CANCELLED, Code.DEADLINE_EXCEEDED)
-_MAX_UNACKED = 1024
 
 
 class Retry(enum.Enum):
@@ -47,6 +43,13 @@ class Failure:
     refused: bool = True
     # False if no connection could be made.
     connected: bool = True
+    # The request ID belongs to another write, or has been acknowledged, as by a copy of this client.
+    id_in_use: bool = False
+
+
+def refused_id(in_doubt: bool = False) -> Failure:
+    error = UnavailableError("a copy of this client, as from a snapshot of its process, has used the same request ID")
+    return Failure(error, transient=False, in_doubt=in_doubt, id_in_use=True)
 
 
 def classify(status: StatusError) -> Failure:
@@ -57,6 +60,10 @@ def classify(status: StatusError) -> Failure:
         for detail in status_details_pb2.StatusDetails.FromString(status.details).details
     }
     call = _CallError.FromString(details.get("troupe.actor.v1.CallError", b""))
+    if call.reason == _CallError.REQUEST_ID_IN_USE:
+        return refused_id(in_doubt=call.delivery != _CallError.NOT_DELIVERED)
+    if code == Code.ALREADY_EXISTS and not call.reason and "troupe.kv.v1.NotApplied" in details:
+        return refused_id()
     known_reason = call.reason and call.reason in _CallError.Reason.values()
     error = error_for(code, message, _CallError.Reason.Name(call.reason) if known_reason else "")
     if isinstance(error, FailedPreconditionError) and "troupe.kv.v1.KeyState" in details:
@@ -103,31 +110,3 @@ def pauses(nodes: int) -> Iterator[float]:
         yield from [0.0] * (nodes - 1)
         yield pause * random.uniform(0.5, 1.5)
         pause = min(2 * pause, 1.0)
-
-
-class RequestIds:
-    """Numbers a client's writes, and tells the cluster which results it may forget."""
-
-    def __init__(self) -> None:
-        self._start_over()
-
-    def _start_over(self) -> None:
-        self._client = os.urandom(16)
-        self._sequence = 0
-        # A dict keeps the order of insertion, so its first key is the oldest.
-        self._unacked: dict[int, None] = {}
-
-    @contextlib.contextmanager
-    def assign(self, request_id: Any) -> Iterator[None]:
-        """Fills in a RequestId or CallId, which may be retried until the block ends."""
-        # With a new identity, one slow call does not hold up those that are beyond the window.
-        if self._unacked and self._sequence + 1 - next(iter(self._unacked)) >= _MAX_UNACKED:
-            self._start_over()
-        self._sequence += 1
-        sequence, unacked = self._sequence, self._unacked
-        unacked[sequence] = None
-        request_id.client, request_id.sequence, request_id.first_unacked = self._client, sequence, next(iter(unacked))
-        try:
-            yield
-        finally:
-            del unacked[sequence]

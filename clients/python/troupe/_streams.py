@@ -148,7 +148,7 @@ class Background:
             except TroupeError as error:
                 self._error = error
 
-        self._task = connection.spawn(run())
+        self._task = connection.spawn_lasting(run())
 
     async def wait(self) -> None:
         """Returns when it has been stopped, or raises the error that ended it."""

@@ -1,6 +1,7 @@
 """The blocking client. Each method runs its asyncio counterpart on an event loop in a background thread."""
 
 import contextlib
+import copy
 import functools
 import inspect
 import math
@@ -316,6 +317,9 @@ class Client(_Scoped[AsyncClient]):
                 endpoints_only=endpoints_only,
             )
         )
+
+    def __copy__(self) -> Self:
+        return copy.deepcopy(self)
 
     def __exit__(self, *exception: object) -> None:
         try:

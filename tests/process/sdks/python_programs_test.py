@@ -13,7 +13,7 @@ import tls_cluster
 SDK = os.path.join(node.RUNFILES, "clients/python")
 
 PRELUDE = """
-import asyncio, contextlib, logging, multiprocessing, os, signal, sys, threading, time, troupe, unittest
+import asyncio, contextlib, ctypes, logging, multiprocessing, os, signal, sys, threading, time, troupe, unittest
 
 check = unittest.TestCase()
 client = troupe.Client(timeout=30)
@@ -32,6 +32,15 @@ def forked(function):
     child.start()
     child.join(30)
     check.assertEqual(child.exitcode, 0)
+
+def forked_in_c(function):
+    # Python runs none of its hooks, so a thread that waits for the GIL must not ask for it at the fork.
+    sys.setswitchinterval(3600)
+    if (pid := ctypes.PyDLL(None).fork()) == 0:
+        signal.alarm(30)
+        function()
+        sys.exit()
+    check.assertEqual(os.waitpid(pid, 0)[1], 0)
 """
 
 
@@ -182,6 +191,87 @@ class PythonProgramsTest(node.NodeTest):
             for _ in range(2):
                 forked(lambda: client.increment("n"))
             check.assertEqual(client.increment("n"), 3)
+        """)
+
+    def test_a_pickled_client_is_a_new_client(self) -> None:
+        self.run_program("""
+            import concurrent.futures, operator
+            spawn = multiprocessing.get_context("spawn")
+            with concurrent.futures.ProcessPoolExecutor(2, mp_context=spawn) as processes:
+                # The client is unused in the first round, and used in the second.
+                for last in (10, 20):
+                    sums = processes.map(operator.methodcaller("increment", "n"), [client] * 10)
+                    check.assertEqual(sorted(sums), list(range(last - 9, last + 1)))
+                    client.set("used", "")
+        """)
+
+    def test_a_copy_has_the_settings_of_its_client_and_nothing_else(self) -> None:
+        self.run_program("""
+            import copy, pickle
+            copiers = (copy.copy, copy.deepcopy, lambda each: pickle.loads(pickle.dumps(each)))
+            client, unused = troupe.Client(timeout=29, name="me"), troupe.AsyncClient()
+            os.environ["TROUPE_ENDPOINT"] = ""
+            async def increment(original, copier):
+                async with original:
+                    async with copier(original) as own:
+                        await own.increment("async")
+                    await original.increment("async")
+                    async with copier(original) as own:
+                        await own.increment("async")
+            for count, copier in enumerate(copiers * 2, start=1):
+                with copier(client) as own, own.listen("t") as listener:
+                    check.assertEqual(own.increment("n"), 2 * count - 1)
+                    check.assertEqual(own.aio._connection.timeout, 29)
+                    own.publish("t", "x", to="me")
+                    check.assertEqual(listener.receive(30).data, b"x")
+                check.assertEqual(client.increment("n"), 2 * count)
+                asyncio.run(increment(copier(unused), copier))
+                check.assertEqual(int(client.get("async").value), 3 * count)
+            topic = client.topic("topic")
+            topic.create()
+            sequences = [copier(topic).append("m") for copier in copiers]
+            check.assertEqual(len(set(sequences)), len(copiers))
+        """)
+
+    def test_copies_of_a_snapshot_each_get_their_own_answers(self) -> None:
+        self.run_program("""
+            import copy
+            client.set("used", "")
+            connection = client.aio._connection
+            snapshot = copy.deepcopy(connection.request_ids)
+            for count in (1, 2, 3):
+                # This is what a restored process has, with the same process ID and no hook to tell it.
+                connection.request_ids = copy.deepcopy(snapshot)
+                check.assertEqual(client.increment("visits"), count)
+                connection.request_ids = copy.deepcopy(snapshot)
+                check.assertEqual(client.actor("counter", "c").ask("Add", {"n": 1}), {"value": str(count)})
+        """)
+
+    def test_a_fork_in_c_is_noticed(self) -> None:
+        self.run_program("""
+            prepare_to_fork_after_calls()
+            def close():
+                asyncio.run(client.aio.close())
+            def increment():
+                client.increment("n", timeout=20)
+            async def increment_with_a_new_client():
+                async with troupe.AsyncClient(timeout=20) as own:
+                    await own.increment("n")
+            # The client is unused in the first round, and used in the second.
+            for last in (4, 8):
+                for child in (increment, increment, lambda: asyncio.run(increment_with_a_new_client()), close, int):
+                    forked_in_c(child)
+                check.assertEqual(client.increment("n"), last)
+        """)
+
+    def test_a_child_that_has_no_python_to_run_grpc_names_the_fork(self) -> None:
+        self.run_program("""
+            prepare_to_fork_after_calls()
+            client.get("k")
+            def child():
+                sys.executable, sys.exec_prefix, sys.base_exec_prefix = "/bin/true", "/dev/null", "/dev/null"
+                check.assertRaisesRegex(troupe.FailedPreconditionError, "fork", client.set, "k", "v", timeout=5)
+            forked_in_c(child)
         """)
 
     def test_system_exit_ends_neither_a_worker_nor_the_clients_thread(self) -> None:

@@ -24,6 +24,8 @@ llvm_versions=(22 21 20 19)
 # The toolchain of --config=quick. It is no part of the cache key.
 for_quick=(clang-22 lld-22)
 for_test=(git strace python3-grpcio python3-protobuf python3-pexpect python3-websockets netcat-openbsd curl openssl)
+# Unlike the package uwsgi, these start no service.
+for_test+=(uwsgi-core uwsgi-plugin-python3)
 for_lint=(clang-tidy-22 clang-format-14 git python3-venv shellcheck)
 # A browser, Prometheus and etcd, which test the programs from outside: 220 MB, so only ./run gate installs them.
 for_looks=(chromium chromium-driver python3-selenium prometheus etcd-server etcd-client)

@@ -4,11 +4,12 @@
 # Since format 14 the node's shards have split, and a second archive has the same node in the middle of another split.
 # Since format 15 the watched shard is among them, so its history has gap markers.
 # Since release 0.7 both archives list some writes whose answers the shards still have.
+# Since format 16 two further nodes have got the backup: one has finished its restore, and one was killed during it.
 # Run it once for each new format, and once with the programs of each release:
 #
 #   ./run build && bazel build --config=opt //tests/process:libhold_syncs.so
 #   tests/process/make_format.sh 16
-#   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.7
+#   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-X.Y
 #
 # HOLD_SYNCS names another build of that library.
 # The scripts in formats/ record further kinds of rows, such as those of etcd keyspaces.
@@ -138,8 +139,19 @@ record_answers logged
 "$bin/troupe" backup "$work/backup" >/dev/null
 "$bin/troupe" -o json list --limit=1000 >"$here/formats/$format.json"
 kill_node
+
+start restored --replicas=1 --shards=3
+"$bin/troupe" restore "$work/backup" >/dev/null
+kill_node
+# The slow disk leaves time for the kill.
+LD_PRELOAD=$hold_syncs SYNC_MICROSECONDS=100000 start restoring --replicas=1 --shards=3
+"$bin/troupe" restore "$work/backup" >/dev/null 2>&1 &
+client=$!
+timeout 30 sh -c "until '$bin/troupe' status | grep -q 'serves no data'; do sleep 0.05; done"
+kill -KILL $client
+kill_node
 tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS \
-  n1 auth.jsonl lock.json watch.json answers.jsonl backup unfinished balances.jsonl
+  n1 auth.jsonl lock.json watch.json answers.jsonl backup unfinished balances.jsonl restored restoring
 
 # Kills a copy of the node while it splits on a slow disk. Succeeds if a shard is sealed, but has no children yet.
 interrupt_split() {

@@ -146,6 +146,58 @@ class FormatsTest(node.NodeTest):
     def test_format_15_is_recovered_in_the_middle_of_a_split(self) -> None:
         self.assert_recovers_during_a_split(15)
 
+    def test_format_16_keeps_its_lease_its_lock_its_history_and_its_counters(self) -> None:
+        n1, root = self.unpack(16)
+        self.assert_keeps_coordination(n1.start(), root)
+        self.assert_has_counters(n1)
+
+    def test_format_16_resolves_the_transactions_that_a_kill_left_unfinished(self) -> None:
+        self.assert_resolves_transactions(*self.unpack(16))
+
+    def test_format_16_tells_a_retry_from_another_write_with_its_id(self) -> None:
+        n1, root = self.unpack(16)
+        self.assert_compares_fingerprints(n1.start(), root)
+        self.assert_lists_keys_of(16, n1)
+
+    def test_format_16_finishes_the_split_that_a_kill_interrupted(self) -> None:
+        n1, root = self.unpack("splitting-16")
+        self.assert_splits_to(12, n1.start(), keys_of=16)
+        self.assert_compares_fingerprints(n1, root)
+        self.assert_keeps_coordination(n1, root)
+
+    def test_format_16_is_recovered_in_the_middle_of_a_split(self) -> None:
+        self.assert_recovers_during_a_split(16)
+
+    def test_format_16_names_the_cluster_that_it_was_restored_from(self) -> None:
+        n1, root = self.unpack(16)
+        n1.data_dir = os.path.join(root, "restored")
+        self.assert_replaces_cluster_of_backup(n1.start(), root)
+
+    def test_format_16_serves_no_data_until_its_interrupted_restore_has_finished(self) -> None:
+        n1, root = self.unpack(16)
+        n1.data_dir = os.path.join(root, "restoring")
+        self.assert_refused(grpc.StatusCode.UNAVAILABLE, n1.start().kv.Get, kv_pb2.GetRequest(key=b"key:1"),
+                            says="restore")
+        self.troupe(n1, "restore", "--again", os.path.join(root, "backup"))
+        self.assert_replaces_cluster_of_backup(n1, root)
+
+    def assert_compares_fingerprints(self, at: node.Node, root: str) -> None:
+        for call, request, _ in self.answered_writes(at, root):
+            if isinstance(request, coordination_pb2.GrantLeaseRequest):
+                # Another nonce would make another lease, whose shard may not know the request ID.
+                request.ttl_ms -= 1
+            else:
+                request.request_id.nonce ^= 1
+            self.assert_refused(grpc.StatusCode.ALREADY_EXISTS, call, request)
+        self.assert_answers_retries(at, root)
+
+    def assert_replaces_cluster_of_backup(self, at: node.Node, root: str) -> None:
+        manifest = json.loads(node.read_text(os.path.join(root, "backup/MANIFEST")).splitlines()[0])
+        entry, call = at.kv.Get.with_call(kv_pb2.GetRequest(key=b"key:1"), timeout=node.DEADLINE)
+        self.assertEqual(entry.value, b"1")
+        self.assertEqual(dict(call.initial_metadata()).get("troupe-replaces"), manifest["cluster_id"])
+        self.assert_has_counters(at)
+
     def assert_recovers_during_a_split(self, version: int) -> None:
         n1, root = self.unpack(f"splitting-{version}")
         plan = subprocess.check_output([node.NODE, "recover", "--yes", n1.data_dir], text=True, timeout=node.DEADLINE)
@@ -219,9 +271,10 @@ class FormatsTest(node.NodeTest):
 
     def test_the_answers_that_release_0_7_has_stored_without_a_fingerprint_serve_retries(self) -> None:
         n1, root = self.unpack("release-0.7")
-        self.assert_answers_retries(n1.start(), root)
+        # That release has ignored the recorded nonces, and its clients send none.
+        self.assert_answers_retries(n1.start(), root, with_nonces=False)
         self.troupe(n1, "upgrade", "finalize")
-        self.assert_answers_retries(n1, root)
+        self.assert_answers_retries(n1, root, with_nonces=False)
         self.assert_lists_keys_of("release-0.7", n1)
 
     def answered_writes(self, at: node.Node, root: str) -> list[tuple[Any, Any, Any]]:
@@ -236,8 +289,10 @@ class FormatsTest(node.NodeTest):
         self.assertEqual(len(writes), 2 * len(ANSWERED_METHODS), "one of each is in a table file, and one in the log")
         return writes
 
-    def assert_answers_retries(self, at: node.Node, root: str) -> None:
+    def assert_answers_retries(self, at: node.Node, root: str, with_nonces: bool = True) -> None:
         for call, request, answer in self.answered_writes(at, root):
+            if not with_nonces:
+                request.request_id.ClearField("nonce")
             self.assertEqual(call(request, timeout=node.DEADLINE), answer, request)
 
     def assert_upgrades(self, release):

@@ -143,6 +143,10 @@ class DataRowsTest(SharedEventRowsTest):
         self.assertEqual((sized["first"], sized["bytes"]), (796, 10))
 
 
+class Format16Test(DataRowsTest):
+    FORMAT = 16
+
+
 class Release04Test(DataRowsTest):
     FORMAT = "release-0.4"
 

@@ -90,6 +90,10 @@ class Format15Test(scale_cluster.ScaleTest):
         self.assertEqual(list(etcd_users.log_in(anonymous, "root").UserList().users), ["pg1", "root"])
 
 
+class Format16Test(Format15Test):
+    ARCHIVE = "workflows-16.tgz"
+
+
 class Release07Test(Format15Test):
     ARCHIVE = "workflows-release-0.7.tgz"
 

@@ -58,8 +58,8 @@ objection() {
   done
   if [[ $file == clients/cpp/* ]]; then
     case $included in
-      actor/base/mutex.h|actor/base/time.h|actor/message/future.h|clients/cpp/*|kvstore/keyspace/*) ;;
-      actor/*|cluster/*|kvstore/*) reject 'the client library knows proto, gRPC, the key space, our Mutex and our Future only' ;;
+      actor/base/mutex.h|actor/base/time.h|actor/executor/home_process.h|actor/message/future.h|clients/cpp/*|kvstore/keyspace/*) ;;
+      actor/*|cluster/*|kvstore/*) reject 'the client library knows proto, gRPC, the key space, our Mutex, Future and HomeProcess only' ;;
     esac
   fi
   case $included in

@@ -163,6 +163,7 @@ Instant ThreadExecutor::DeadlineIn(Duration timeout) const {
 }
 
 void ThreadExecutor::Arm(Deadline& deadline, Instant when) {
+  if (home_.left()) return deadline.Expire(internal::ForkedError("the actor system"));
   if (!timers_.Arm(deadline, when)) deadline.Expire(Deadline::ExecutorEnded());
 }
 
@@ -187,6 +188,7 @@ void ThreadExecutor::LookForStalls() {
 }
 
 void ThreadExecutor::Stop() {
+  CHECK(!home_.left()) << "the child of a fork cannot stop its parent's executor; end the child with _exit";
   MutexLock stop_lock(stop_mutex_);
   workers_.Stop();
   for (const auto& dispatcher : dispatchers_) dispatcher->Stop();

@@ -17,6 +17,7 @@
 #include "actor/base/mutex.h"
 #include "actor/executor/affinity.h"
 #include "actor/executor/executor.h"
+#include "actor/executor/home_process.h"
 #include "actor/executor/placed_executor.h"
 #include "actor/executor/stall_detector.h"
 #include "actor/executor/thread_executor_options.h"
@@ -83,6 +84,7 @@ class ThreadExecutor final : public Executor {
   void LookForStallsSoon();
   void LookForStalls();
 
+  const internal::HomeProcess home_;
   const ThreadExecutorOptions options_;
   Workers workers_;
   std::vector<std::unique_ptr<DispatcherExecutor>> dispatchers_;  // fixed at construction

@@ -13,6 +13,7 @@ namespace internal {
 namespace {
 constinit thread_local bool waiting_forbidden = false;
 constinit thread_local bool waiting_allowed = false;
+constinit thread_local bool runs_callbacks = false;
 }  // namespace
 
 constinit thread_local TurnMark turn_mark;
@@ -25,6 +26,8 @@ void CheckMayWait() {
 }
 void ForbidWaiting() { waiting_forbidden = true; }
 void AllowWaiting() { waiting_allowed = true; }
+void MarkCallbackThread() { runs_callbacks = true; }
+bool OnCallbackThread() { return runs_callbacks; }
 
 }  // namespace internal
 }  // namespace troupe

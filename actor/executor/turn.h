@@ -57,6 +57,10 @@ bool MayWait();
 void ForbidWaiting();
 // Allows waits in turns on this thread, since they hold up no other actor.
 void AllowWaiting();
+// Marks this thread as one that delivers a client's answers. A wait on it fails from now on, instead of holding up the
+// answer that it waits for.
+void MarkCallbackThread();
+bool OnCallbackThread();
 
 }  // namespace internal
 }  // namespace troupe

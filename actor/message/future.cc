@@ -10,6 +10,17 @@ namespace troupe::internal {
 
 constinit CallbackGuard then_guard("a callback of Future::Then");
 
+absl::Status CheckAnswerCanCome(HomeProcess home) {
+  if (home.left()) {
+    return absl::UnknownError(
+        "the call began before this process was forked, so only the parent gets its answer; the outcome is not known");
+  }
+  if (!OnCallbackThread()) return absl::OkStatus();
+  return absl::UnknownError(
+      "Wait was called in a client's callback, which holds up the answer; the call goes on, and its outcome is not "
+      "known; use Then instead");
+}
+
 void WaitForBits(std::atomic<uint32_t>& word, uint32_t bits, uint32_t asleep) {
   constexpr std::chrono::microseconds kSpin{50};
   if ((word.load(std::memory_order_acquire) & bits) != 0) return;

@@ -33,7 +33,8 @@ class [[nodiscard]] Future : public internal::FutureExtension<R> {
   using internal::FutureExtension<R>::operator=;
 
   // Blocks this thread until the outcome is there. Must not be called in an actor's turn (checked), unless the actor is
-  // pinned to a thread of its own (dispatch.h).
+  // pinned to a thread of its own (dispatch.h). An answer cannot come in a client's callback, or in a process that was
+  // forked after the ask, so there the wait fails at once with kUnknown.
   Outcome<R> Wait() && {
     internal::CheckMayWait();
     return state_->Wait();

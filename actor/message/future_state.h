@@ -15,6 +15,7 @@
 #include "actor/base/callback_guard.h"
 #include "actor/base/time.h"
 #include "actor/executor/executor.h"
+#include "actor/executor/home_process.h"
 
 namespace troupe {
 
@@ -68,6 +69,9 @@ class WaiterOf final : public Waiter<R> {
 // before it sleeps; a thread that sets one of the bits and finds `asleep` set must call WakeWaiters.
 void WaitForBits(std::atomic<uint32_t>& word, uint32_t bits, uint32_t asleep);
 void WakeWaiters(std::atomic<uint32_t>& word);
+
+// OK, or the reason why this thread would wait for ever for an answer that was asked for in the process `home`.
+absl::Status CheckAnswerCanCome(HomeProcess home);
 
 // The place where the answer, the deadline and the asker meet; the first to resolve the state wins. One word of flags
 // holds what has happened, so that answering an actor that already waits costs one atomic exchange.
@@ -127,6 +131,9 @@ class FutureState final : public Deadline {
   Outcome<R> Wait() { return std::move(WaitInPlace()); }
   // Like Wait, but leaves the outcome here, so it may be called again.
   Outcome<R>& WaitInPlace() {
+    if (!resolved()) {
+      if (absl::Status hopeless = CheckAnswerCanCome(home_); !hopeless.ok()) Resolve(std::move(hopeless));
+    }
     WaitForBits(flags_, kReady, kAsleep);
     return *outcome_;
   }
@@ -163,6 +170,7 @@ class FutureState final : public Deadline {
   Executor* executor_ = nullptr;
   Instant deadline_ = Instant::Never();
 
+  const HomeProcess home_;
   std::atomic<uint32_t> flags_{0};
   // Belongs to the thread that resolves the state until kReady, then to the asker.
   std::optional<Outcome<R>> outcome_;

@@ -42,6 +42,9 @@ void ProcessBarrier();
 // The time of std::chrono::steady_clock, or up to 10 ms before it where that is cheaper to read.
 std::chrono::nanoseconds CoarseSteadyTime();
 
+// Calls `callback` in the child of each later fork, on a system that has forks.
+void CallInForkedChild(void (*callback)());
+
 // The calling thread.
 
 // Sets the name that debuggers and profilers show. Linux ignores a name of more than 15 bytes.

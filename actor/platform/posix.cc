@@ -69,6 +69,8 @@ std::string ThreadName() {
   return name.data();
 }
 
+void CallInForkedChild(void (*callback)()) { pthread_atfork(nullptr, nullptr, callback); }
+
 void CallAtThreadExit(void (*callback)()) {
   thread_local const ExitCallbackRunner runner;
   if (exit_callbacks == nullptr) exit_callbacks = new ExitCallbacks;

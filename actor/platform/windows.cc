@@ -115,6 +115,8 @@ absl::Status SetThreadAffinity(const std::vector<int>& /*cpus*/) {
   return absl::UnimplementedError("Troupe does not set CPU affinity on Windows");
 }
 
+void CallInForkedChild(void (*)()) {}
+
 void CallAtThreadExit(void (*callback)()) {
   auto* callbacks = static_cast<ExitCallbackList*>(pthread_getspecific(exit_callbacks_key));
   if (callbacks == nullptr) {

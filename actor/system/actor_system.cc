@@ -11,19 +11,18 @@
 namespace troupe {
 
 ActorSystem::ActorSystem()
-    : own_executor_(std::make_unique<ThreadExecutor>(ThreadExecutorOptions{})),
-      executor_(*own_executor_),
-      host_(*this, executor_) {
+    : own_executor_(std::make_unique<ThreadExecutor>(ThreadExecutorOptions{})), executor_(*own_executor_) {
   WatchForStalls();
 }
 
-ActorSystem::ActorSystem(Executor& executor) : executor_(executor), host_(*this, executor) { WatchForStalls(); }
+ActorSystem::ActorSystem(Executor& executor) : executor_(executor) { WatchForStalls(); }
 
 void ActorSystem::WatchForStalls() {
   executor_.OnStall([this](const internal::StalledTurn& turn) { ReportStall(turn); });
 }
 
 ActorSystem::~ActorSystem() {
+  if (home_.left()) return;
   if (own_executor_ != nullptr) {
     absl::Status status = Shutdown(absl::Seconds(10));
     if (!status.ok()) LOG(WARNING) << status.message();
@@ -76,6 +75,7 @@ void ActorSystem::BeginShutdown() {
 
 absl::Status ActorSystem::Shutdown(Duration timeout) {
   CHECK(!InActorTurn()) << "a system does not end while an actor of it waits for that";
+  if (home_.left()) return internal::ForkedError("the actor system");
   internal::CheckMayWait();
   BeginShutdown();
   if (host_.AwaitEmpty(timeout) || terminated()) return absl::OkStatus();

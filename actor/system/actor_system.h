@@ -31,6 +31,7 @@
 #include "actor/cell/local_cell.h"
 #include "actor/cell/name_table.h"
 #include "actor/executor/executor.h"
+#include "actor/executor/home_process.h"
 #include "actor/executor/stall_detector.h"
 #include "actor/message/address.h"
 #include "actor/message/dead_letter.h"
@@ -53,6 +54,7 @@ struct ActorSystemStats {
 //   Limits:   a name has 1 to 255 bytes.
 //   Lifetime: an executor serves one system, which stops it in its destructor. An executor that the caller provides
 //             must outlive the system. Addresses may outlive both, but may then only be destroyed.
+//   Forks:    the child of a fork has none of the threads. Its asks fail at once, and its destructor stops no actor.
 class ActorSystem {
  public:
   // Makes its own executor, a ThreadExecutor with one worker for each core.
@@ -116,14 +118,14 @@ class ActorSystem {
                             Args... args) requires std::constructible_from<A, std::string, const Args&...> {
     static_assert(alignof(A) <= internal::kBlockGrain, "an actor is aligned to 16 bytes at most");
     auto make = [args...](std::string id) { return std::make_unique<A>(std::move(id), args...); };
-    return types_.Register(type, {&typeid(A), internal::TypeSlotOf<A>(), options, std::move(make)});
+    return types_->Register(type, {&typeid(A), internal::TypeSlotOf<A>(), options, std::move(make)});
   }
   // An address for TYPE:ID, which stays valid while the actor stops and starts, and never sends Terminated. Each call
   // returns an address with its own id(), so keep it to compare or unsubscribe. Fails with kNotFound for an unknown
   // type, with kFailedPrecondition if its class is not A, and with kInvalidArgument for a malformed name.
   template <typename A>
   absl::StatusOr<Address<A>> ActorFor(std::string_view name) {
-    absl::StatusOr<std::shared_ptr<Cell>> cell = types_.Resolve(name, typeid(A));
+    absl::StatusOr<std::shared_ptr<Cell>> cell = types_->Resolve(name, typeid(A));
     if (!cell.ok()) return cell.status();
     return Address<A>(*std::move(cell));
   }
@@ -203,14 +205,16 @@ class ActorSystem {
   void WatchForStalls();
   void ReportStall(const internal::StalledTurn& turn);
 
-  std::unique_ptr<Executor> own_executor_;
+  const internal::HomeProcess home_;
+  internal::HomePtr<Executor> own_executor_;
   Executor& executor_;
   std::function<void(const Stall&)> on_stall_;
   internal::CallbackGuard stall_guard_{"the hook for stalls"};
   LogLimit stall_log_;
   std::atomic<uint64_t> stalls_{0};
-  CellHost host_;
-  internal::LocalTypes types_{host_};
+  const internal::HomePtr<CellHost> own_host_ = std::make_unique<CellHost>(*this, executor_);
+  CellHost& host_ = *own_host_;
+  const internal::HomePtr<internal::LocalTypes> types_ = std::make_unique<internal::LocalTypes>(host_);
 };
 
 // A cell that keeps the arguments from which its actor is constructed.

@@ -17,11 +17,12 @@
 #include "actor/base/mutex.h"
 #include "clients/cpp/client_target.h"
 #include "clients/cpp/internal/calls/actor_failover.h"
+#include "clients/cpp/internal/calls/callback_thread.h"
 #include "clients/cpp/internal/calls/failover_policy.h"
 #include "clients/cpp/internal/calls/rpc_attempt.h"
+#include "clients/cpp/internal/calls/write_ids.h"
 #include "clients/cpp/internal/connections/channel_factory.h"
 #include "clients/cpp/kv_api.h"
-#include "kvstore/keyspace/request_id.h"
 #include "proto/rpc_status.h"
 
 namespace troupe {
@@ -44,9 +45,9 @@ struct ActorAttempt {
 
 struct PendingActorCall {
   // Makes the request of one attempt, and the place for its response.
-  std::function<RpcAttempt::Rpc(const RequestId& id, bool retry)> make_rpc;
+  std::function<RpcAttempt::Rpc(const WriteIds::Id* id, bool retry)> make_rpc;
   std::function<void(const absl::Status&, RpcAttempt::Proto* response)> done;
-  RequestId id;
+  std::unique_ptr<const WriteIds::Id> id;  // only a call to a virtual actor has one
   std::optional<ActorFailover> failover;
   std::list<ActorAttempt> attempts;
   bool may_hedge = false;  // a health check has failed
@@ -79,11 +80,9 @@ ActorFailover::Kind FailoverKindOf(const actor::v1::Call& call) {
   return ActorApi::IsVirtual(call.actor()) ? ActorFailover::Kind::kVirtual : ActorFailover::Kind::kNamed;
 }
 
-void IdentifyCall(actor::v1::Call& call, const RequestId& id, bool retry) {
-  if (!id.given()) return;
-  call.mutable_request_id()->set_client(EncodeClientId(id.client));
-  call.mutable_request_id()->set_sequence(id.sequence);
-  call.mutable_request_id()->set_first_unacked(id.first_unacked);
+void IdentifyCall(actor::v1::Call& call, const WriteIds::Id* id, bool retry) {
+  if (id == nullptr) return;
+  id->Fill(*call.mutable_request_id());
   call.set_retry(retry);
 }
 
@@ -101,10 +100,10 @@ class ActorClient::Dispatcher {
     {
       const MutexLock lock(mutex_);
       closing_ = true;
-      if (calls_.empty()) queue_.Shutdown();
+      if (calls_.empty() && queue_.has_value()) queue_->Shutdown();
     }
     CancelCalls();
-    if (thread_.joinable()) thread_.join();
+    JoinCallbackThread(thread_);
   }
 
   template <typename Response, typename Request>
@@ -112,7 +111,7 @@ class ActorClient::Dispatcher {
     auto [future, reply] = MakeFuture<Response>();
     const ActorFailover::Kind kind = FailoverKindOf(request);
     auto call = std::make_unique<PendingActorCall>();
-    call->make_rpc = [method, request = std::move(request)]([[maybe_unused]] const RequestId& id,
+    call->make_rpc = [method, request = std::move(request)]([[maybe_unused]] const WriteIds::Id* id,
                                                             [[maybe_unused]] bool retry) {
       auto copy = std::make_unique<Request>(request);
       if constexpr (std::is_same_v<Request, actor::v1::Call>) IdentifyCall(*copy, id, retry);
@@ -145,8 +144,11 @@ class ActorClient::Dispatcher {
       const std::string cause = absl::StrCat("this client has ", kMaxActorCallsInFlight, " calls in flight");
       return NotDeliveredError(absl::ResourceExhaustedError(cause), CallError::OVERLOADED);
     }
-    if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
-    if (kind == ActorFailover::Kind::kVirtual) call->id = ids_.Next();
+    if (!queue_.has_value()) {
+      queue_.emplace();
+      thread_ = std::thread([this] { Run(); });
+    }
+    if (kind == ActorFailover::Kind::kVirtual) call->id = ids_.Take();
     call->failover.emplace(kind, endpoints_, preferred_, timeout, absl::Now());
     PendingActorCall& admitted = *call;
     calls_.emplace(&admitted, std::move(call));
@@ -173,7 +175,7 @@ class ActorClient::Dispatcher {
       if (next != call.timer_time) call.timer->Cancel();
     } else if (next != absl::InfiniteFuture()) {
       call.timer_time = next;
-      call.timer.emplace().Set(&queue_, absl::ToChronoTime(next), &call.timer_tag);
+      call.timer.emplace().Set(&*queue_, absl::ToChronoTime(next), &call.timer_tag);
       owners_.emplace(&call.timer_tag, &call);
     }
   }
@@ -187,9 +189,9 @@ class ActorClient::Dispatcher {
     running.plan = plan;
     running.cluster_moves = channel_factory_.cluster().moves();
     running.channel = channel;
-    running.rpc = call.make_rpc(call.id, plan.retry);
+    running.rpc = call.make_rpc(call.id.get(), plan.retry);
     running.rpc.deadline = call.failover->deadline();
-    owners_.emplace(&running.attempt.emplace(running.rpc, channel, plan.connect_by, queue_), &call);
+    owners_.emplace(&running.attempt.emplace(running.rpc, channel, plan.connect_by, *queue_), &call);
   }
 
   void CheckHealth(PendingActorCall& call, absl::Time now) TROUPE_REQUIRES(mutex_) {
@@ -198,12 +200,13 @@ class ActorClient::Dispatcher {
     check.is_health_check = true;
     check.channel = channel;
     check.rpc = MajorityCheck(now + HealthCheckTimeout(call, now));
-    owners_.emplace(&check.attempt.emplace(check.rpc, channel, check.rpc.deadline, queue_), &call);
+    owners_.emplace(&check.attempt.emplace(check.rpc, channel, check.rpc.deadline, *queue_), &call);
   }
 
   void Run() {
+    internal::MarkCallbackThread();
     void* tag = nullptr;
-    for (bool ok = false; queue_.Next(&tag, &ok);) {
+    for (bool ok = false; queue_->Next(&tag, &ok);) {
       const std::unique_ptr<PendingActorCall> finished = Advance(*static_cast<RpcAttempt::Tag*>(tag), ok);
       if (finished == nullptr) continue;
       // Outside the lock, because the diagnosis may block, and a callback may start another call.
@@ -229,9 +232,18 @@ class ActorClient::Dispatcher {
     if (!call.attempts.empty() || call.timer.has_value()) return nullptr;
 
     preferred_ = call.failover->preferred_endpoint().value_or(preferred_);
-    if (call.id.given()) ids_.Done(call.id);
+    const absl::Time now = absl::Now();
+    const absl::Duration left = call.failover->deadline() - now;
+    if (call.id != nullptr && call.response == nullptr && IsIdInUse(call.failover->Result()) &&
+        left > absl::ZeroDuration()) {
+      call.id = ids_.Replace(*call.id);
+      call.failover.emplace(ActorFailover::Kind::kVirtual, endpoints_, preferred_, left, now);
+      Drive(call);
+      return nullptr;
+    }
+    call.id.reset();
     std::unique_ptr<PendingActorCall> finished = std::move(calls_.extract(&call).mapped());
-    if (closing_ && calls_.empty()) queue_.Shutdown();
+    if (closing_ && calls_.empty()) queue_->Shutdown();
     return finished;
   }
 
@@ -268,7 +280,8 @@ class ActorClient::Dispatcher {
 
   const std::vector<std::string> endpoints_;
   ChannelFactory channel_factory_;
-  grpc::CompletionQueue queue_;
+  WriteIds ids_;
+  std::optional<grpc::CompletionQueue> queue_;  // it starts gRPC, so it waits for the first call, like the thread
   std::thread thread_;
 
   Mutex mutex_;
@@ -276,7 +289,6 @@ class ActorClient::Dispatcher {
   std::map<const PendingActorCall*, std::unique_ptr<PendingActorCall>> calls_ TROUPE_GUARDED_BY(mutex_);
   // The call of each RpcAttempt, and of each timer's tag.
   std::map<const void*, PendingActorCall*> owners_ TROUPE_GUARDED_BY(mutex_);
-  RequestIds ids_ TROUPE_GUARDED_BY(mutex_){BitsForId};
   size_t preferred_ TROUPE_GUARDED_BY(mutex_) = 0;  // the endpoint at which new calls start
   bool closing_ TROUPE_GUARDED_BY(mutex_) = false;
 };
@@ -305,6 +317,8 @@ Future<actor::v1::Accepted> ActorClient::SendTell(actor::v1::Call call, absl::Du
   return dispatcher_->Start<actor::v1::Accepted>("Tell", std::move(call), timeout);
 }
 
-void ActorClient::CancelCalls() { dispatcher_->CancelCalls(); }
+void ActorClient::CancelCalls() {
+  if (!internal::GrpcIsInherited()) dispatcher_->CancelCalls();
+}
 
 }  // namespace troupe

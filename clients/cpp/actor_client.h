@@ -23,6 +23,7 @@
 
 #include "clients/cpp/actor_api.h"
 #include "clients/cpp/client_options.h"
+#include "clients/cpp/fork_guard.h"
 
 namespace troupe {
 
@@ -47,7 +48,7 @@ class ActorClient final : public ActorApi {
   Future<actor::v1::Reply> SendAsk(actor::v1::Call call, absl::Duration timeout) override;
   Future<actor::v1::Accepted> SendTell(actor::v1::Call call, absl::Duration timeout) override;
 
-  const std::unique_ptr<Dispatcher> dispatcher_;
+  const internal::ClientPtr<Dispatcher> dispatcher_;
 };
 
 }  // namespace troupe

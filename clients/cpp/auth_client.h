@@ -18,6 +18,7 @@
 
 #include "clients/cpp/auth_api.h"
 #include "clients/cpp/client_options.h"
+#include "clients/cpp/fork_guard.h"
 
 namespace troupe {
 
@@ -50,7 +51,7 @@ class AuthClient final : public AuthApi {
   void CancelCalls();
 
  private:
-  const std::unique_ptr<RetryingCalls> calls_;
+  const internal::ClientPtr<RetryingCalls> calls_;
 };
 
 }  // namespace troupe

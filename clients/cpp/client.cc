@@ -61,10 +61,11 @@ Client::Client(std::vector<std::string> endpoints, ClientOptions options)
       backup_(std::make_unique<ClientBackup>(*unary_)),
       failover_(MakeCoordinationCalls(keys_->sessions)),
       watch_calls_(MakeCoordinationCalls(keys_->sessions)),
-      leases_(std::make_unique<ClientLeases>(*failover_, keys_->sessions)),
-      locks_(std::make_unique<ClientLocks>(*failover_, keys_->sessions)) {}
+      leases_(std::make_unique<ClientLeases>(*failover_, keys_->sessions.ids())),
+      locks_(std::make_unique<ClientLocks>(*failover_, keys_->sessions.ids())) {}
 
 Client::~Client() {
+  if (internal::GrpcIsInherited()) return;
   version_gate_->CancelCalls();
   unary_->CancelCalls();
   version_gate_->Close();
@@ -73,6 +74,7 @@ Client::~Client() {
 BackupApi& Client::backup() { return *backup_; }
 
 bool Client::AwaitCalls(absl::Duration timeout) {
+  if (internal::GrpcIsInherited()) return false;
   const absl::Time deadline = absl::Now() + timeout;
   return version_gate_->AwaitNone(timeout) &&
          keys_->sessions.AwaitNone(std::max(deadline - absl::Now(), absl::ZeroDuration()));
@@ -152,6 +154,7 @@ absl::StatusOr<std::unique_ptr<KeyWatch>> Client::Watch(std::string_view key, co
 }
 
 void Client::CancelCalls() {
+  if (internal::GrpcIsInherited()) return;
   failover_->CancelCalls();
   watch_calls_->CancelCalls();
   version_gate_->CancelCalls();

@@ -4,6 +4,8 @@
 //   absl::StatusOr<KvApi::Written> written = client.Set("user:1", "Ada").Wait();
 //
 //   Threads:   any. Thousands of calls may be under way at once, from one thread or from many.
+//              A callback of Then runs on a thread of the client, where Wait fails, and must not destroy the client.
+//   Forks:     fork before the first call of any client, or after destroying those that were used (fork_guard.h).
 //   Endpoints: one that answers is enough: it names the other nodes. Calls about keys then go to the nodes that lead
 //              their shards.
 //   Retries:   a call about keys is sent again within its timeout until a node answers it (sessions.h). A write is done
@@ -29,6 +31,7 @@
 #include "absl/time/time.h"
 #include "clients/cpp/client_options.h"
 #include "clients/cpp/coordination_api.h"
+#include "clients/cpp/fork_guard.h"
 #include "clients/cpp/kv_api.h"
 
 namespace troupe {
@@ -100,14 +103,14 @@ class Client final : public KvApi, public CoordinationApi {
                            absl::Duration timeout);
   Future<Incremented> StartIncrement(std::string_view key, int64_t by, absl::Duration ttl, absl::Duration timeout);
 
-  const std::unique_ptr<VersionGate> version_gate_;  // outlives the calls, whose callbacks may use it
-  const std::unique_ptr<Keys> keys_;
-  const std::unique_ptr<RetryingCalls> unary_;
-  const std::unique_ptr<BackupApi> backup_;
-  const std::unique_ptr<RetryingCalls> failover_;
-  const std::unique_ptr<RetryingCalls> watch_calls_;  // on other connections, so that events cannot delay renewals
-  const std::unique_ptr<LeaseApi> leases_;
-  const std::unique_ptr<LockApi> locks_;
+  const internal::ClientPtr<VersionGate> version_gate_;  // outlives the calls, whose callbacks may use it
+  const internal::ClientPtr<Keys> keys_;
+  const internal::ClientPtr<RetryingCalls> unary_;
+  const internal::ClientPtr<BackupApi> backup_;
+  const internal::ClientPtr<RetryingCalls> failover_;
+  const internal::ClientPtr<RetryingCalls> watch_calls_;  // on other connections, so that events cannot delay renewals
+  const internal::ClientPtr<LeaseApi> leases_;
+  const internal::ClientPtr<LockApi> locks_;
 };
 
 }  // namespace troupe

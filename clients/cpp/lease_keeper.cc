@@ -18,21 +18,22 @@ constexpr absl::Duration kMaxRenewalPause = absl::Seconds(1);
 
 LeaseKeeper::LeaseKeeper(LeaseApi& leases, const LeaseApi::Lease& lease, std::function<void(absl::Status)> on_lost)
     : leases_(leases), id_(lease.id), ttl_(lease.ttl), deadline_(lease.deadline) {
-  renewer_ = std::thread([this] { RenewUntilLost(); });
+  renewer_ = std::make_unique<std::jthread>([this] { RenewUntilLost(); });
   if (on_lost == nullptr) return;
-  notifier_ = std::thread([this, on_lost = std::move(on_lost)] {
+  notifier_ = std::make_unique<std::jthread>([this, on_lost = std::move(on_lost)] {
     if (absl::Status loss = AwaitLoss(); !loss.ok()) on_lost(std::move(loss));
   });
 }
 
 LeaseKeeper::~LeaseKeeper() {
+  if (home_.left()) return;
   stop_.request_stop();
   {
     const MutexLock lock(mutex_);
-    changed_.NotifyAll();
+    changed_->NotifyAll();
   }
-  renewer_.join();
-  if (notifier_.joinable()) notifier_.join();
+  renewer_.reset();  // joins it
+  notifier_.reset();
 }
 
 absl::Status LeaseKeeper::status() const {
@@ -78,7 +79,7 @@ void LeaseKeeper::RenewUntilLost() {
       next = deadline_ - ttl_ * 2 / 3;
     } else if (absl::IsNotFound(renewed.status())) {
       loss_ = renewed.status();
-      changed_.NotifyAll();
+      changed_->NotifyAll();
     } else {
       // The lease lasts until the deadline whatever the error is, and even an access error may be repaired by then.
       next = TimeSinceBoot() + std::min(ttl_ / 20, kMaxRenewalPause);
@@ -91,12 +92,13 @@ bool LeaseKeeper::WaitUntil(absl::Duration until) const {
     const absl::Duration now = TimeSinceBoot();
     if (now >= until) return true;
     const absl::Duration wait = std::min({until - now, deadline_ - now, kBootClockCheck});
-    changed_.WaitUntil(mutex_, std::chrono::steady_clock::now() + absl::ToChronoNanoseconds(wait));
+    changed_->WaitUntil(mutex_, std::chrono::steady_clock::now() + absl::ToChronoNanoseconds(wait));
   }
   return false;
 }
 
 const absl::Status& LeaseKeeper::Check() const {
+  if (loss_.ok() && home_.left()) loss_ = internal::ForkedError("the lease's keeper");
   if (loss_.ok() && TimeSinceBoot() >= deadline_) {
     loss_ = absl::DeadlineExceededError(
         absl::StrCat("lease ", FormatLeaseId(id_), " was not renewed within its TTL of ", absl::FormatDuration(ttl_),

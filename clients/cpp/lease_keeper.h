@@ -17,6 +17,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
+#include "actor/executor/home_process.h"
 #include "clients/cpp/lease_api.h"
 
 namespace troupe {
@@ -35,7 +36,7 @@ class LeaseKeeper {
   uint64_t id() const { return id_; }
 
   // OK until the lease is lost. Then NOT_FOUND if a node said that it has ended, or DEADLINE_EXCEEDED, with the last
-  // error, if the deadline has passed.
+  // error, if the deadline has passed. FAILED_PRECONDITION in the child of a fork, where nothing renews the lease.
   absl::Status status() const;
   // Waits for the loss and returns status(), which is OK after the timeout.
   absl::Status AwaitLoss(absl::Duration timeout = absl::InfiniteDuration()) const;
@@ -58,16 +59,17 @@ class LeaseKeeper {
   LeaseApi& leases_;
   const uint64_t id_;
   const absl::Duration ttl_;
+  const internal::HomeProcess home_;
   std::stop_source stop_;
 
   mutable Mutex mutex_;
-  mutable CondVar changed_;
+  const internal::HomePtr<CondVar> changed_ = std::make_unique<CondVar>();
   absl::Duration deadline_ TROUPE_GUARDED_BY(mutex_);
   absl::Status last_error_ TROUPE_GUARDED_BY(mutex_);
   mutable absl::Status loss_ TROUPE_GUARDED_BY(mutex_);
 
-  std::thread renewer_;
-  std::thread notifier_;  // separate, so that a blocked renewal cannot delay `on_lost`
+  internal::HomePtr<std::jthread> renewer_;
+  internal::HomePtr<std::jthread> notifier_;  // separate, so that a blocked renewal cannot delay `on_lost`
 };
 
 }  // namespace troupe

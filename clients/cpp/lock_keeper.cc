@@ -18,7 +18,8 @@ constexpr absl::Duration kDisplacementCheck = absl::Milliseconds(25);
 LockKeeper::LockKeeper(LockApi& locks, LockApi::Entry entry, const LeaseKeeper& lease, absl::Duration timeout)
     : entry_(std::move(entry)),
       lease_(lease),
-      observer_([this, &locks, timeout](const std::stop_token& stop) { Observe(locks, timeout, stop); }) {}
+      observer_(std::make_unique<std::jthread>(
+          [this, &locks, timeout](const std::stop_token& stop) { Observe(locks, timeout, stop); })) {}
 
 absl::Status LockKeeper::status() const {
   if (!displaced_) return lease_.status();

@@ -16,6 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "actor/executor/home_process.h"
 #include "clients/cpp/lease_keeper.h"
 #include "clients/cpp/lock_api.h"
 
@@ -41,7 +42,7 @@ class LockKeeper {
   const LockApi::Entry entry_;
   const LeaseKeeper& lease_;
   std::atomic<bool> displaced_ = false;
-  std::jthread observer_;
+  internal::HomePtr<std::jthread> observer_;
 };
 
 }  // namespace troupe

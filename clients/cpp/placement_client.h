@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "clients/cpp/client_options.h"
+#include "clients/cpp/fork_guard.h"
 #include "clients/cpp/placement_api.h"
 
 namespace troupe {
@@ -48,7 +49,7 @@ class PlacementClient final : public PlacementApi {
  private:
   class Endpoints;
 
-  const std::unique_ptr<Endpoints> endpoints_;
+  const internal::ClientPtr<Endpoints> endpoints_;
 };
 
 }  // namespace troupe

@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "clients/cpp/client_options.h"
+#include "clients/cpp/fork_guard.h"
 #include "troupe/tracing/v1/tracing.pb.h"
 
 namespace troupe {
@@ -31,7 +32,7 @@ class TraceClient {
   void CancelCalls();
 
  private:
-  const std::unique_ptr<RetryingCalls> calls_;
+  const internal::ClientPtr<RetryingCalls> calls_;
 };
 
 }  // namespace troupe

@@ -7,8 +7,8 @@
 #include "absl/time/clock.h"
 #include "clients/cpp/actor_api.h"
 #include "clients/cpp/internal/calls/retrying_calls.h"
+#include "clients/cpp/internal/calls/write_ids.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/keyspace/request_id.h"
 #include "troupe/actor/v1/virtual.grpc.pb.h"
 
 namespace troupe {
@@ -158,12 +158,7 @@ absl::StatusOr<actor::v1::ReplayDeadLettersResponse> VirtualActorClient::ReplayD
 absl::StatusOr<actor::v1::DeleteActorResponse> VirtualActorClient::DeleteActor(
     const actor::v1::DeleteActorRequest& request, absl::Duration timeout) {
   actor::v1::DeleteActorRequest identified = request;
-  if (!request.has_request_id()) {
-    const RequestId id = RequestIds(BitsForId).Next();
-    identified.mutable_request_id()->set_client(EncodeClientId(id.client));
-    identified.mutable_request_id()->set_sequence(id.sequence);
-    identified.mutable_request_id()->set_first_unacked(id.first_unacked);
-  }
+  if (!request.has_request_id()) WriteIds().Take()->Fill(*identified.mutable_request_id());
   // The actor remembers the ID for longer than this.
   return calls_->Call(&VirtualStub::DeleteActor, identified, LongChangeFailover(std::min(timeout, kWritesComeAgain)));
 }

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "clients/cpp/client_options.h"
+#include "clients/cpp/fork_guard.h"
 #include "clients/cpp/virtual_actor_api.h"
 
 namespace troupe {
@@ -75,7 +76,7 @@ class VirtualActorClient final : public VirtualActorApi {
   void CancelCalls();
 
  private:
-  const std::unique_ptr<RetryingCalls> calls_;
+  const internal::ClientPtr<RetryingCalls> calls_;
 };
 
 }  // namespace troupe

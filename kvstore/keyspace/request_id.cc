@@ -47,4 +47,11 @@ void RequestIds::Done(const RequestId& id) {
   if (its.done.empty() && id.client != current_) windows_.erase(window);
 }
 
+void RequestIds::Abandon(const ClientId& client) {
+  if (client != current_) return;
+  current_ = {};
+  const auto window = windows_.find(client);
+  if (window != windows_.end() && window->second.done.empty()) windows_.erase(window);
+}
+
 }  // namespace troupe

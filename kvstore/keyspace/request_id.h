@@ -65,6 +65,8 @@ class RequestIds {
   RequestId Next();
   // The write is answered, or given up. It will not be sent again.
   void Done(const RequestId& id);
+  // A copy of the sender uses this client ID too, so later writes get another.
+  void Abandon(const ClientId& client);
 
  private:
   struct Window {

@@ -28,6 +28,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "clients/cpp/client_options.h"
+#include "clients/cpp/fork_guard.h"
 #include "clients/cpp/messaging/durable_topic.h"
 #include "clients/cpp/messaging/state_pool.h"
 #include "clients/cpp/messaging/worker_pool.h"
@@ -133,7 +134,7 @@ class MessagingClient {
   void CancelCalls();
 
  private:
-  const std::unique_ptr<MessagingCalls> calls_;
+  const internal::ClientPtr<MessagingCalls> calls_;
 };
 
 }  // namespace troupe

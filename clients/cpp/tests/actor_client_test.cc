@@ -335,6 +335,22 @@ TEST(ActorClientTest, RetriesUnderOneIdAndSetsRetryOnceTheOutcomeIsUnknown) {
   }
 }
 
+TEST(ActorClientTest, ACallWhoseIdACopyHasUsedIsSentAgainUnlessAnAttemptIsInDoubt) {
+  const absl::Status in_use = ActorApi::WithCallError(absl::AlreadyExistsError("in use"), CallError::REQUEST_ID_IN_USE,
+                                                      CallError::NOT_DELIVERED);
+  const std::vector<absl::Status> script = {in_use, absl::OkStatus(),
+                                            NodeError(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED), in_use};
+  std::atomic<size_t> next = 0;
+  FakeNode node([&] { return script.at(next++); });
+  ActorClient client({node.endpoint()});
+  ASSERT_EQ(AskVirtual(client), absl::OkStatus());
+  EXPECT_NE(node.ask(1).request_id().client(), node.ask(0).request_id().client());
+  EXPECT_NE(node.ask(1).request_id().nonce(), node.ask(0).request_id().nonce());
+  EXPECT_FALSE(node.ask(1).retry());
+  EXPECT_THAT(Summary(AskVirtual(client)), EndsWith("MAYBE_DELIVERED"));
+  EXPECT_EQ(node.calls(), 4);
+}
+
 TEST(ActorClientTest, NeverRetriesAHandlersErrorOrALastingRejection) {
   for (const absl::Status& error : {NodeError(CallError::APPLICATION, CallError::DELIVERED),
                                     NodeError(CallError::APPLICATION, CallError::MAYBE_DELIVERED),

@@ -152,6 +152,19 @@ TEST_F(SingleNodeTest, APlaceThatCouldNotBeLeftIsLeftBeforeTheNextAttempt) {
   EXPECT_EQ(node_.release.Requests().back().ShortDebugString(), kRelease);
 }
 
+TEST_F(SingleNodeTest, AnUnansweredRequestIsCompletedWithItsOwnValue) {
+  node_.acquire.Set(Fails(grpc::INTERNAL));
+  EXPECT_FALSE(client_.locks().TryLock("l", 9, "first", kPatient).ok());
+  const size_t unanswered = node_.acquire.Requests().size();
+  node_.acquire.Set(Answers(kQueued));
+  node_.release.Set(Answers("released: true"));
+  EXPECT_TRUE(client_.locks().TryLock("l", 9, "second", kPatient).ok());
+  const auto requests = node_.acquire.Requests();
+  EXPECT_EQ(IdOf(requests.at(unanswered)), IdOf(requests.front()));
+  EXPECT_EQ(requests.at(unanswered).value(), "first");
+  EXPECT_EQ(requests.back().value(), "second");
+}
+
 TEST_F(SingleNodeTest, ALockThatIsCancelledWhileItLeavesAnEarlierPlaceDoesNotJoin) {
   node_.acquire.Set(Answers(kQueued));
   node_.release.Set(Fails(grpc::PERMISSION_DENIED));

@@ -98,7 +98,7 @@ Future<KvApi::KeyValue> Client::StartGet(std::string_view key, absl::Duration ti
   } else if (options.session) {
     keys_->AddSeen(*request.mutable_consistency()->mutable_session());
   }
-  return keys_->Ask<KeyValue>(std::move(call), key, timeout, Answer::kGet, nullptr,
+  return keys_->Ask<KeyValue>(std::move(call), key, timeout, Answer::kGet,
                               [this, key = std::string(key)](Answer& answer) {
                                 kv::v1::GetResponse& got = *answer.mutable_get();
                                 keys_->Saw(got.shard(), got.revision());
@@ -132,9 +132,7 @@ Future<KvApi::Written> Client::StartSet(std::string_view key, std::string_view v
   request.set_ttl_ms(ToMillis(options.ttl));
   request.set_lease(options.lease);
   if (options.condition.kind != Condition::Kind::kNone) troupe::Fill(options.condition, request.mutable_condition());
-  auto id = keys_->sessions.NewId();
-  Fill(*id, request.mutable_request_id());
-  return keys_->Ask<Written>(std::move(call), key, timeout, Answer::kSet, std::move(id), [this](Answer& answer) {
+  return keys_->Ask<Written>(std::move(call), key, timeout, Answer::kSet, [this](Answer& answer) {
     const kv::v1::SetResponse& set = answer.set();
     keys_->Saw(set.shard(), set.revision());
     Written written{set.version(), set.shard(), set.revision()};
@@ -148,13 +146,10 @@ Future<KvApi::Deleted> Client::Delete(std::string_view key, const Condition& con
   kv::v1::DeleteRequest& request = *call.mutable_delete_();
   request.set_key(key.data(), key.size());
   if (condition.kind != Condition::Kind::kNone) troupe::Fill(condition, request.mutable_condition());
-  auto id = keys_->sessions.NewId();
-  Fill(*id, request.mutable_request_id());
-  auto future =
-      keys_->Ask<Deleted>(std::move(call), key, timeout, Answer::kDelete, std::move(id), [this](Answer& answer) {
-        keys_->Saw(answer.delete_().shard(), answer.delete_().revision());
-        return Deleted{answer.delete_().deleted(), answer.delete_().shard(), answer.delete_().revision()};
-      });
+  auto future = keys_->Ask<Deleted>(std::move(call), key, timeout, Answer::kDelete, [this](Answer& answer) {
+    keys_->Saw(answer.delete_().shard(), answer.delete_().revision());
+    return Deleted{answer.delete_().deleted(), answer.delete_().shard(), answer.delete_().revision()};
+  });
   return keys_->WaitIfBlocking(std::move(future));
 }
 
@@ -178,14 +173,11 @@ Future<KvApi::Incremented> Client::StartIncrement(std::string_view key, int64_t 
   request.set_key(key.data(), key.size());
   request.set_by(by);
   request.set_ttl_ms(ToMillis(ttl));
-  auto id = keys_->sessions.NewId();
-  Fill(*id, request.mutable_request_id());
-  return keys_->Ask<Incremented>(std::move(call), key, timeout, Answer::kIncrement, std::move(id),
-                                 [this](Answer& answer) {
-                                   const kv::v1::IncrementResponse& sum = answer.increment();
-                                   keys_->Saw(sum.shard(), sum.revision());
-                                   return Incremented{sum.value(), sum.version(), sum.shard(), sum.revision()};
-                                 });
+  return keys_->Ask<Incremented>(std::move(call), key, timeout, Answer::kIncrement, [this](Answer& answer) {
+    const kv::v1::IncrementResponse& sum = answer.increment();
+    keys_->Saw(sum.shard(), sum.revision());
+    return Incremented{sum.value(), sum.version(), sum.shard(), sum.revision()};
+  });
 }
 
 Future<KvApi::Written> Client::SetTtl(std::string_view key, absl::Duration ttl, absl::Duration timeout) {
@@ -193,9 +185,7 @@ Future<KvApi::Written> Client::SetTtl(std::string_view key, absl::Duration ttl, 
   kv::v1::SetTtlRequest& request = *call.mutable_set_ttl();
   request.set_key(key.data(), key.size());
   request.set_ttl_ms(ToMillis(ttl));
-  auto id = keys_->sessions.NewId();
-  Fill(*id, request.mutable_request_id());
-  return keys_->Ask<Written>(std::move(call), key, timeout, Answer::kSetTtl, std::move(id), [this](Answer& answer) {
+  return keys_->Ask<Written>(std::move(call), key, timeout, Answer::kSetTtl, [this](Answer& answer) {
     const kv::v1::SetTtlResponse& set = answer.set_ttl();
     keys_->Saw(set.shard(), set.revision());
     return Written{set.version(), set.shard(), set.revision()};
@@ -244,7 +234,7 @@ Future<std::vector<std::optional<KvApi::KeyValue>>> Client::GetTogether(const st
     }
     return entries;
   };
-  return keys_->Ask<Entries>(std::move(call), keys.front(), timeout, Answer::kBatchGet, nullptr, std::move(convert));
+  return keys_->Ask<Entries>(std::move(call), keys.front(), timeout, Answer::kBatchGet, std::move(convert));
 }
 
 Future<std::vector<KvApi::Written>> Client::WriteTogether(std::vector<Write> writes, absl::Duration timeout) {
@@ -253,17 +243,14 @@ Future<std::vector<KvApi::Written>> Client::WriteTogether(std::vector<Write> wri
   kv::v1::BatchWriteRequest& request = *call.mutable_batch_write();
   const std::string key = writes.front().key;
   for (Write& write : writes) Add(std::move(write), request);
-  auto id = keys_->sessions.NewId();
-  Fill(*id, request.mutable_request_id());
-  return keys_->Ask<std::vector<Written>>(std::move(call), key, timeout, Answer::kBatchWrite, std::move(id),
-                                          [this](Answer& answer) {
-                                            std::vector<Written> all;
-                                            for (const auto& outcome : answer.batch_write().outcomes()) {
-                                              keys_->Saw(outcome.shard(), outcome.revision());
-                                              all.push_back({outcome.version(), outcome.shard(), outcome.revision()});
-                                            }
-                                            return all;
-                                          });
+  return keys_->Ask<std::vector<Written>>(std::move(call), key, timeout, Answer::kBatchWrite, [this](Answer& answer) {
+    std::vector<Written> all;
+    for (const auto& outcome : answer.batch_write().outcomes()) {
+      keys_->Saw(outcome.shard(), outcome.revision());
+      all.push_back({outcome.version(), outcome.shard(), outcome.revision()});
+    }
+    return all;
+  });
 }
 
 Future<Txn::Result> Client::Commit(const Txn& txn, absl::Duration timeout) {
@@ -272,9 +259,7 @@ Future<Txn::Result> Client::Commit(const Txn& txn, absl::Duration timeout) {
   auto start = [this, key = AnyKeyOf(txn), request = *std::move(request)](absl::Duration left) mutable {
     Call call;
     *call.mutable_txn() = std::move(request);
-    auto id = keys_->sessions.NewId();
-    Fill(*id, call.mutable_txn()->mutable_request_id());
-    return keys_->Ask<Txn::Result>(std::move(call), key, left, Answer::kTxn, std::move(id), [this](Answer& answer) {
+    return keys_->Ask<Txn::Result>(std::move(call), key, left, Answer::kTxn, [this](Answer& answer) {
       keys_->Saw(answer.txn().shard(), answer.txn().revision());
       for (const kv::v1::TxnResponse::Result& result : answer.txn().results()) {
         if (result.revision() != 0) keys_->Saw(result.shard(), result.revision());
@@ -316,10 +301,8 @@ Future<std::vector<absl::StatusOr<KvApi::Written>>> Client::WriteEach(std::vecto
   auto [future, reply] = MakeFuture<std::vector<End>>();
   const auto gathered = std::make_shared<Gathered<End>>(writes.size(), parts.size(), std::move(reply));
   for (Part& part : parts) {
-    auto id = keys_->sessions.NewId();
-    Fill(*id, part.call.mutable_batch_write()->mutable_request_id());
     keys_
-        ->Ask<std::vector<End>>(std::move(part.call), part.key, timeout, Answer::kBatchWrite, std::move(id),
+        ->Ask<std::vector<End>>(std::move(part.call), part.key, timeout, Answer::kBatchWrite,
                                 [this](Answer& answer) {
                                   std::vector<End> ends;
                                   for (const auto& outcome : answer.batch_write().outcomes()) {

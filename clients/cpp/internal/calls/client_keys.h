@@ -24,32 +24,31 @@ struct Client::Keys {
 
   explicit Keys(const ClientTarget& target) : sessions(target) {}
 
-  // Makes the call, and an R of its answer, which must be of the kind `wanted`. `id` is kept until then.
+  // Makes the call, and an R of its answer, which must be of the kind `wanted`.
   template <typename R, typename Convert>
   Future<R> Ask(Sessions::Call call, std::string_view key, absl::Duration timeout, Answer::ResponseCase wanted,
-                std::shared_ptr<const RequestId> id, Convert convert) {
+                Convert convert) {
     auto [future, reply] = MakeFuture<R>();
-    sessions.Begin(std::move(call), SlotOf(key), timeout,
-                   [this, reply = std::move(reply), wanted, id = std::move(id),
-                    convert = std::move(convert)](absl::StatusOr<Answer> answer) mutable {
-                     id.reset();
-                     if (!answer.ok()) {
-                       // That there is no such key is news of a moment, too.
-                       if (const auto state = KeyStateOf(answer.status())) Saw(state->shard, state->revision);
-                       return reply(answer.status());
-                     }
-                     if (answer->response_case() != wanted) {
-                       return reply(absl::InternalError("the node has answered another question"));
-                     }
-                     reply(convert(*answer));
-                   });
+    sessions.Begin(
+        std::move(call), SlotOf(key), timeout,
+        [this, reply = std::move(reply), wanted, convert = std::move(convert)](absl::StatusOr<Answer> answer) mutable {
+          if (!answer.ok()) {
+            // That there is no such key is news of a moment, too.
+            if (const auto state = KeyStateOf(answer.status())) Saw(state->shard, state->revision);
+            return reply(answer.status());
+          }
+          if (answer->response_case() != wanted) {
+            return reply(absl::InternalError("the node has answered another question"));
+          }
+          reply(convert(*answer));
+        });
     return std::move(future);
   }
 
   // Completes the call first in a program that expects blocking calls (blocking_result.h), if this thread may wait.
   template <typename R>
   Future<R> WaitIfBlocking(Future<R> future) const {
-    if (!internal::program_uses_blocking_results || !internal::MayWait() || sessions.OnOwnThread()) return future;
+    if (!internal::program_uses_blocking_results || !internal::MayWait() || internal::OnCallbackThread()) return future;
     return ResolvedFuture<R>(std::move(future).Wait());
   }
 

@@ -29,20 +29,24 @@ LeaseApi::Info LeaseInfoFromWire(const kv::v1::LeaseInfo& wire) {
 absl::StatusOr<LeaseApi::Lease> ClientLeases::Grant(absl::Duration ttl, absl::Duration timeout) {
   const std::stop_token cancel = calls_.CancelToken();
   const absl::Time deadline = absl::Now() + timeout;
-  const std::shared_ptr<const RequestId> id = sessions_.NewId();
   kv::v1::GrantLeaseRequest request;
   request.set_ttl_ms(ToMillis(ttl));
-  Fill(*id, request.mutable_request_id());
-  kv::v1::GrantLeaseResponse response;
   // A retry may only get the stored answer to the first attempt, so the TTL counts from that one.
   std::optional<absl::Duration> first_sent;
-  const auto grant = [&](const Connection& connection, grpc::ClientContext* context) {
-    first_sent = first_sent.value_or(TimeSinceBoot());
-    return LeaseStub(connection.channel).Grant(context, request, &response);
+  const auto grant = [&](const WriteIds::Id& id, absl::Duration left) -> absl::StatusOr<Lease> {
+    id.Fill(*request.mutable_request_id());
+    kv::v1::GrantLeaseResponse response;
+    const auto attempt = [&](const Connection& connection, grpc::ClientContext* context) {
+      first_sent = first_sent.value_or(TimeSinceBoot());
+      return LeaseStub(connection.channel).Grant(context, request, &response);
+    };
+    absl::Status status = calls_.Run(attempt, {.timeout = left, .writes = true}, cancel);
+    if (!status.ok()) return status;
+    return LeaseSentAt(*first_sent, response.lease(), response.ttl_ms());
   };
-  absl::Status status = calls_.Run(grant, {.timeout = std::min(timeout, kWritesComeAgain), .writes = true}, cancel);
-  if (!status.ok()) return status;
-  const Lease lease = LeaseSentAt(*first_sent, response.lease(), response.ttl_ms());
+  const absl::StatusOr<Lease> granted = ids_.SendOnce(std::min(timeout, kWritesComeAgain), grant);
+  if (!granted.ok()) return granted.status();
+  const Lease& lease = *granted;
   if (TimeSinceBoot() - *first_sent < lease.ttl / 3) return lease;
   // Otherwise a failover would leave the caller with a lease that counts as lost from the start.
   const absl::StatusOr<Lease> renewed = KeepAlive(lease.id, deadline - absl::Now(), cancel);

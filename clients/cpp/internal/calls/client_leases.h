@@ -7,14 +7,14 @@
 #include <string>
 
 #include "clients/cpp/internal/calls/retrying_calls.h"
-#include "clients/cpp/internal/calls/sessions.h"
+#include "clients/cpp/internal/calls/write_ids.h"
 #include "clients/cpp/lease_api.h"
 
 namespace troupe {
 
 class ClientLeases final : public LeaseApi {
  public:
-  ClientLeases(RetryingCalls& calls, Sessions& sessions) : calls_(calls), sessions_(sessions) {}
+  ClientLeases(RetryingCalls& calls, WriteIds& ids) : calls_(calls), ids_(ids) {}
 
   absl::StatusOr<Lease> Grant(absl::Duration ttl, absl::Duration timeout) override;
   absl::StatusOr<Lease> KeepAlive(uint64_t lease, absl::Duration timeout, const std::stop_token& cancel) override;
@@ -24,7 +24,7 @@ class ClientLeases final : public LeaseApi {
 
  private:
   RetryingCalls& calls_;
-  Sessions& sessions_;
+  WriteIds& ids_;
 };
 
 }  // namespace troupe

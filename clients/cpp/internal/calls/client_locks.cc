@@ -44,12 +44,12 @@ absl::StatusOr<bool> ReleaseLockEntry(RetryingCalls& calls, const LockApi::Entry
 
 class LockAcquisition {
  public:
-  LockAcquisition(RetryingCalls& calls, ClaimedPlaces& claimed, LockStay stay, const LockOptions& options)
-      : calls_(calls), claimed_(claimed), options_(options), stay_(std::move(stay)) {
+  LockAcquisition(RetryingCalls& calls, WriteIds& ids, ClaimedPlaces& claimed, LockStay stay,
+                  const LockOptions& options)
+      : calls_(calls), ids_(ids), claimed_(claimed), options_(options), stay_(std::move(stay)) {
     request_.set_name(stay_.name);
     request_.set_lease(stay_.lease);
-    request_.set_value(options.value);
-    Fill(*stay_.id, request_.mutable_request_id());
+    request_.set_value(stay_.value);
   }
 
   // Unless it acquires the lock, it leaves the queue. The wait and the timeout for joining count from `start`.
@@ -71,8 +71,14 @@ class LockAcquisition {
   // It cannot be cancelled, because it follows a cancellation.
   absl::Status Leave() {
     const absl::Time deadline = absl::Now() + options_.timeout;
+    const std::shared_ptr<const WriteIds::Id> unanswered_id = stay_.id;
     // An unanswered request could join after the release. Completing it makes it a duplicate, and gives the token.
     absl::Status status = stay_.token == 0 ? Poll(absl::ZeroDuration(), options_.timeout, {}) : absl::OkStatus();
+    if (lease_in_use() && stay_.id != unanswered_id) {
+      // No later attempt can tell whose place that is either, so this stay is no orphan.
+      return absl::UnknownError(
+          "the lease has a place in the lock's queue, which an unanswered request may have taken");
+    }
     if (absl::IsNotFound(status)) return absl::OkStatus();
     const LockApi::Entry place{.name = stay_.name, .token = stay_.token, .lease = stay_.lease};
     if (status.ok()) status = ReleaseLockEntry(calls_, place, deadline - absl::Now(), {}).status();
@@ -82,7 +88,7 @@ class LockAcquisition {
 
   // Whether another acquisition under the same lease has the place in the queue.
   bool lease_in_use() const { return holder_if_in_use_.has_value(); }
-  // Whether it has failed to leave.
+  // Whether it has failed to leave, and can try again.
   bool orphaned() const { return orphaned_; }
   const LockStay& stay() const { return stay_; }
 
@@ -94,12 +100,21 @@ class LockAcquisition {
     kv::v1::AcquireLockResponse response;
     const auto acquire = [&](const Connection& connection, grpc::ClientContext* context) {
       sent_ = true;
+      stay_.id->Fill(*request_.mutable_request_id());
       request_.set_wait_ms(MillisUntil(until));
       return LockStub(connection.channel).Acquire(context, request_, &response);
     };
     const bool joined = last_.has_value();
-    absl::Status status =
-        calls_.Run(acquire, {.timeout = timeout, .hold = hold, .writes = !joined, .persistent = joined}, cancel);
+    const auto run = [&](absl::Duration left_to_hold, absl::Duration left) {
+      return calls_.Run(acquire, {.timeout = left, .hold = left_to_hold, .writes = !joined, .persistent = joined},
+                        cancel);
+    };
+    absl::Status status = run(hold, timeout);
+    // A copy of the client has used the ID. A place that the lease has already stays, and keeps its token.
+    for (absl::Time now = absl::Now(); IsIdInUse(status) && now < until + timeout; now = absl::Now()) {
+      stay_.id = ids_.Replace(*stay_.id);
+      status = run(std::max(until - now, absl::ZeroDuration()), until + timeout - std::max(until, now));
+    }
     if (!status.ok()) return status;
     const uint64_t token = response.entry().token();
     if (token != stay_.token && (response.joined_earlier() || !claimed_.Claim(stay_.name, stay_.lease, token))) {
@@ -142,6 +157,7 @@ class LockAcquisition {
   }
 
   RetryingCalls& calls_;
+  WriteIds& ids_;
   ClaimedPlaces& claimed_;
   const LockOptions& options_;
   LockStay stay_;
@@ -171,13 +187,13 @@ absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uin
   const CancelScope scope(calls_, options.cancel);
   const absl::Time start = absl::Now();
   while (std::optional<LockStay> orphan = TakeOrphan(name, lease)) {
-    LockAcquisition earlier(calls_, claimed_, *std::move(orphan), options);
+    LockAcquisition earlier(calls_, ids_, claimed_, *std::move(orphan), options);
     if (absl::Status left = earlier.Leave(); !left.ok()) {
-      NoteOrphan(earlier.stay());
+      if (earlier.orphaned()) NoteOrphan(earlier.stay());
       return left;
     }
   }
-  LockAcquisition acquisition(calls_, claimed_, {std::string(name), lease, sessions_.NewId()}, options);
+  LockAcquisition acquisition(calls_, ids_, claimed_, {std::string(name), lease, options.value, ids_.Take()}, options);
   absl::StatusOr<Attempt> attempt = acquisition.Run(start, scope.token());
   lease_in_use = acquisition.lease_in_use();
   if (acquisition.orphaned()) NoteOrphan(acquisition.stay());

@@ -13,7 +13,7 @@
 
 #include "actor/base/mutex.h"
 #include "clients/cpp/internal/calls/retrying_calls.h"
-#include "clients/cpp/internal/calls/sessions.h"
+#include "clients/cpp/internal/calls/write_ids.h"
 #include "clients/cpp/lock_api.h"
 
 namespace troupe {
@@ -36,13 +36,14 @@ class ClaimedPlaces {
 struct LockStay {
   std::string name;
   uint64_t lease = 0;
-  std::shared_ptr<const RequestId> id;
+  std::string value;
+  std::shared_ptr<const WriteIds::Id> id;
   uint64_t token = 0;  // 0 until an answer has shown that this ID has created the place
 };
 
 class ClientLocks final : public LockApi {
  public:
-  ClientLocks(RetryingCalls& calls, Sessions& sessions) : calls_(calls), sessions_(sessions) {}
+  ClientLocks(RetryingCalls& calls, WriteIds& ids) : calls_(calls), ids_(ids) {}
 
   absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease, const LockOptions& options) override;
   absl::StatusOr<Attempt> TryLock(std::string_view name, uint64_t lease, std::string_view value,
@@ -59,7 +60,7 @@ class ClientLocks final : public LockApi {
   std::optional<LockStay> TakeOrphan(std::string_view name, uint64_t lease);
 
   RetryingCalls& calls_;
-  Sessions& sessions_;
+  WriteIds& ids_;
   ClaimedPlaces claimed_;
   Mutex mutex_;
   // Places that this client has failed to leave. The next acquisition of that lock and lease does so first.

@@ -1,5 +1,8 @@
 #include "clients/cpp/internal/calls/failover_policy.h"
 
+#include <glog/logging.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
 #include <random>
@@ -40,9 +43,18 @@ bool IsRetryable(const absl::Status& error) {
   }
 }
 
+bool IsIdInUse(const absl::Status& error) {
+  if (!absl::IsAlreadyExists(error)) return false;
+  const auto details = CallErrorOf(error);
+  if (!details.has_value()) return IsNotApplied(error);
+  return details->reason() == actor::v1::CallError::REQUEST_ID_IN_USE &&
+         details->delivery() == actor::v1::CallError::NOT_DELIVERED;
+}
+
 absl::Status AfterUnknown(const absl::Status& last) {
   const auto details = CallErrorOf(last);
-  const bool undelivered = details.has_value() && details->delivery() == actor::v1::CallError::NOT_DELIVERED;
+  const bool undelivered =
+      IsIdInUse(last) || (details.has_value() && details->delivery() == actor::v1::CallError::NOT_DELIVERED);
   if (!undelivered && !absl::IsUnavailable(last) && !absl::IsResourceExhausted(last) && !IsAccessError(last)) {
     return last;
   }
@@ -50,7 +62,11 @@ absl::Status AfterUnknown(const absl::Status& last) {
       absl::StrCat("an earlier try was not answered, and the last one was refused (", last.message(), ")"));
 }
 
-uint64_t BitsForId() { return (uint64_t{std::random_device{}()} << 32) | std::random_device{}(); }
+uint64_t BitsForId() {
+  uint64_t bits = 0;
+  PCHECK(getentropy(&bits, sizeof(bits)) == 0) << "the operating system gives no randomness";
+  return bits;
+}
 
 absl::Duration RetryBackoff::PauseAfter(const absl::Status& error) {
   static thread_local std::minstd_rand random{std::random_device{}()};

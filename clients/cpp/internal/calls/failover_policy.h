@@ -30,10 +30,13 @@ inline bool IsAccessError(const absl::Status& status) {
   return absl::IsUnauthenticated(status) || absl::IsPermissionDenied(status);
 }
 
+// Whether a node has refused an attempt because its request ID belongs to another write, or has been acknowledged.
+bool IsIdInUse(const absl::Status& error);
+
 // The result of a write whose earlier attempt may have been applied: a later refusal says nothing about that.
 absl::Status AfterUnknown(const absl::Status& last);
 
-// The randomness of RequestIds. Clients' IDs must never collide, so it comes from the operating system.
+// Randomness for IDs and nonces. Copies of a process would share a generator, so each call asks the operating system.
 uint64_t BitsForId();
 
 // Pauses that double from 20 ms to 1 s, with jitter, so that callers who failed together do not return together.

@@ -51,12 +51,6 @@ uint64_t ToMillis(absl::Duration duration) {
       std::max<int64_t>(0, absl::ToInt64Milliseconds(absl::Ceil(duration, absl::Milliseconds(1)))));
 }
 
-void Fill(const RequestId& id, kv::v1::RequestId* wire) {
-  wire->set_client(EncodeClientId(id.client));
-  wire->set_sequence(id.sequence);
-  wire->set_first_unacked(id.first_unacked);
-}
-
 absl::Status NodeTooOld(absl::string_view what, uint32_t needed_version, absl::string_view node) {
   return absl::FailedPreconditionError(
       absl::StrCat(what, " needs cluster version ", needed_version, ", and ", node,

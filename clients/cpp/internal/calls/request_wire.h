@@ -9,15 +9,12 @@
 #include "absl/time/time.h"
 #include "clients/cpp/kv_api.h"
 #include "clients/cpp/txn.h"
-#include "kvstore/keyspace/request_id.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
 
 // Rounds up, so that a positive time does not become zero. A negative one does.
 uint64_t ToMillis(absl::Duration duration);
-
-void Fill(const RequestId& id, kv::v1::RequestId* wire);
 
 // The FAILED_PRECONDITION for a node that does not know a method, or has ignored a field of the request.
 absl::Status NodeTooOld(absl::string_view what, uint32_t needed_version, absl::string_view node);

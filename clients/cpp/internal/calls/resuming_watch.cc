@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "clients/cpp/fork_guard.h"
 
 namespace troupe {
 namespace {
@@ -29,6 +30,23 @@ KeyWatch::Event TakeEvent(kv::v1::WatchEvent& wire) {
           .initial = wire.initial()};
 }
 
+// Keeps the child of a fork from waiting for the thread of its parent's watch.
+class ForkGuardedWatch final : public KeyWatch {
+ public:
+  explicit ForkGuardedWatch(std::unique_ptr<KeyWatch> watch) : watch_(std::move(watch)) {}
+
+  absl::StatusOr<Batch> Next(absl::Duration timeout) override {
+    if (absl::Status usable = internal::CheckNotForked(); !usable.ok()) return usable;
+    return watch_->Next(timeout);
+  }
+  void Cancel() override {
+    if (!internal::GrpcIsInherited()) watch_->Cancel();
+  }
+
+ private:
+  const internal::ClientPtr<KeyWatch> watch_;
+};
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<KeyWatch>> ResumingWatch::Start(RetryingCalls& calls, std::string_view key,
@@ -47,7 +65,7 @@ absl::StatusOr<std::unique_ptr<KeyWatch>> ResumingWatch::Start(RetryingCalls& ca
   watch.changed_.Wait(watch.mutex_,
                       [&]() TROUPE_REQUIRES(watch.mutex_) { return watch.ready_.has_value() || !watch.end_.ok(); });
   if (!watch.ready_.has_value()) return watch.end_;
-  return std::unique_ptr<KeyWatch>(std::move(owner));
+  return std::unique_ptr<KeyWatch>(std::make_unique<ForkGuardedWatch>(std::move(owner)));
 }
 
 ResumingWatch::ResumingWatch(RetryingCalls& calls, std::string_view key, const WatchOptions& options)

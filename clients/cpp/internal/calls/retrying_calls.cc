@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "clients/cpp/fork_guard.h"
 #include "clients/cpp/internal/calls/rpc_attempt.h"
 #include "clients/cpp/internal/calls/unary_call.h"
 
@@ -33,6 +34,7 @@ RetryingCalls::RetryingCalls(const ClientTarget& target, const char* older_relea
 
 absl::Status RetryingCalls::Run(const Connection::Rpc& rpc, FailoverOptions options,
                                 std::optional<std::stop_token> cancel) {
+  if (absl::Status usable = internal::CheckNotForked(); !usable.ok()) return usable;
   if (!cancel.has_value()) cancel = CancelToken();
   if (options.rule == nullptr) options.rule = rule_;
   absl::Time now = absl::Now();
@@ -101,6 +103,7 @@ bool RetryingCalls::IsHealthy(const Connection& connection, bool needs_majority,
 }
 
 void RetryingCalls::CancelCalls() {
+  if (internal::GrpcIsInherited()) return;  // the calls in flight are the parent's
   std::stop_source current;
   {
     const MutexLock lock(mutex_);

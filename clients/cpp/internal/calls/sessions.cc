@@ -4,6 +4,9 @@
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
+#include "actor/message/future.h"
+#include "clients/cpp/fork_guard.h"
+#include "clients/cpp/internal/calls/callback_thread.h"
 #include "clients/cpp/internal/connections/node_check.h"
 #include "clients/cpp/kv_api.h"
 #include "kvstore/keyspace/limits.h"
@@ -41,16 +44,13 @@ Instant Now() {
 
 Sessions::Sessions(const ClientTarget& target)
     : endpoints_only_(target.options.endpoints_only),
-      channels_(std::make_shared<ChannelFactory>(target.options, target.endpoints)),
-      ids_(BitsForId) {
-  {
-    MutexLock lock(mutex_);
-    for (const std::string& endpoint : target.endpoints) NodeAt(endpoint).endpoint = true;
-  }
-  thread_ = std::thread([this] { Run(); });
+      channels_(std::make_shared<ChannelFactory>(target.options, target.endpoints)) {
+  MutexLock lock(mutex_);
+  for (const std::string& endpoint : target.endpoints) NodeAt(endpoint).endpoint = true;
 }
 
 Sessions::~Sessions() {
+  if (!thread_.joinable()) return;
   grpc::Alarm wake;
   Ended ended;
   {
@@ -61,22 +61,33 @@ Sessions::~Sessions() {
       if (node->stream != nullptr) node->stream->Cancel();
     }
     for (const std::unique_ptr<Node>& node : retired_) node->stream->Cancel();
-    wake.Set(&queue_, std::chrono::system_clock::now(), nullptr);
+    wake.Set(&*queue_, std::chrono::system_clock::now(), nullptr);
   }
   Tell(ended);
-  thread_.join();
+  JoinCallbackThread(thread_);
 }
 
-std::shared_ptr<const RequestId> Sessions::NewId() {
-  const auto give_back = [this](const RequestId* id) {
-    MutexLock lock(mutex_);
-    ids_.Done(*id);
-    delete id;
-  };
-  ReleasableMutexLock lock(mutex_);
-  const RequestId id = ids_.Next();
-  lock.Unlock();
-  return {new RequestId(id), give_back};
+kv::v1::RequestId* Sessions::IdFieldOf(Call& call) {
+  switch (call.request_case()) {
+    case Call::kSet:
+      return call.mutable_set()->mutable_request_id();
+    case Call::kDelete:
+      return call.mutable_delete_()->mutable_request_id();
+    case Call::kIncrement:
+      return call.mutable_increment()->mutable_request_id();
+    case Call::kBatchWrite:
+      return call.mutable_batch_write()->mutable_request_id();
+    case Call::kSetTtl:
+      return call.mutable_set_ttl()->mutable_request_id();
+    case Call::kTxn:
+      return call.mutable_txn()->mutable_request_id();
+    case Call::kGet:
+    case Call::kBatchGet:
+    case Call::kCancel:
+    case Call::REQUEST_NOT_SET:
+      break;
+  }
+  return nullptr;
 }
 
 Sessions::Node* Sessions::FindNode(const std::string& address) {
@@ -94,6 +105,7 @@ Sessions::Node& Sessions::NodeAt(const std::string& address) {
 }
 
 std::string Sessions::LeaderOf(uint16_t slot) {
+  if (internal::GrpcIsInherited()) return "";  // the parent's thread may have held the lock
   MutexLock lock(mutex_);
   const auto shard = leaders_.lower_bound(slot);
   return shard == leaders_.end() || shard->second.node == nullptr ? "" : shard->second.node->address;
@@ -132,6 +144,11 @@ void Sessions::RefreshNodes() {
 
 void Sessions::Begin(Call call, uint16_t slot, Duration timeout, Done done) {
   if (absl::Status usable = channels_->Check(); !usable.ok()) return done(std::move(usable));
+  std::unique_ptr<const WriteIds::Id> write_id;
+  if (kv::v1::RequestId* const field = IdFieldOf(call)) {
+    write_id = ids_.Take();
+    write_id->Fill(*field);
+  }
   const Instant now = Now();
   const size_t bytes = call.ByteSizeLong() + kBytesAroundCall;
   if (bytes > kMaxRequestBytes) {
@@ -147,10 +164,16 @@ void Sessions::Begin(Call call, uint16_t slot, Duration timeout, Done done) {
       lock.Unlock();
       return done(why);
     }
+    if (!queue_.has_value()) {
+      queue_.emplace();
+      wake_.emplace();
+      thread_ = std::thread([this] { Run(); });
+    }
     const uint64_t id = ++last_call_;
     UnderWay& added = calls_[id];
     added.writes = call.request_case() != Call::kGet && call.request_case() != Call::kBatchGet;
     added.call = std::move(call);
+    added.id = std::move(write_id);
     added.bytes = bytes;
     added.slot = slot;
     added.begun = added.round_began = now;
@@ -163,7 +186,7 @@ void Sessions::Begin(Call call, uint16_t slot, Duration timeout, Done done) {
       // The own thread sends when it has heard all answers, so that the calls that follow on them leave together.
       Send(*added.node);
     }
-    if (std::exchange(sleeps_, false)) wake_.Set(&queue_, std::chrono::system_clock::now(), nullptr);
+    if (std::exchange(sleeps_, false)) wake_->Set(&*queue_, std::chrono::system_clock::now(), nullptr);
   }
   Tell(ended);
 }
@@ -195,6 +218,7 @@ bool Sessions::AwaitNone(Duration timeout) {
 }
 
 void Sessions::Run() {
+  internal::MarkCallbackThread();
   bool shut_down = false;
   int events_since_sending = 0;
   while (true) {
@@ -204,14 +228,14 @@ void Sessions::Run() {
       const bool streams =
           std::any_of(nodes_.begin(), nodes_.end(), [](const auto& n) { return n->stream != nullptr; });
       if (stopping_ && !streams && ending_.empty() && retired_.empty() && !std::exchange(shut_down, true))
-        queue_.Shutdown();
+        queue_->Shutdown();
       sleeps_ = calls_.empty() && Now() - last_begun_ > kAwake;
       if (!sleeps_) until = std::chrono::system_clock::now() + absl::ToChronoMilliseconds(kLook);
     }
     if (events_since_sending > 0) until = {};  // only polls
     void* tag = nullptr;
     bool ok = false;
-    const grpc::CompletionQueue::NextStatus next = queue_.AsyncNext(&tag, &ok, until);
+    const grpc::CompletionQueue::NextStatus next = queue_->AsyncNext(&tag, &ok, until);
     if (next == grpc::CompletionQueue::SHUTDOWN) return;
     Ended ended;
     {
@@ -313,6 +337,10 @@ void Sessions::TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& 
       continue;
     }
     const absl::Status error = DecodeStatus(answer.error());
+    if (IsIdInUse(error) && call->second.id != nullptr && !call->second.may_have_written()) {
+      RetryUnderNewId(call->second, now);
+      continue;
+    }
     if (MayTryAgain(call->second, error, now)) continue;
     End(call, call->second.may_have_written() ? AfterUnknown(error) : error, ended);
   }
@@ -381,7 +409,7 @@ void Sessions::Send(Node& node) {
   const bool wanted = std::exchange(node.wanted, false);
   if (stopping_ || (node.outbox.empty() && !wanted)) return;
   if (node.stream == nullptr) {
-    node.stream = std::make_unique<NodeStream>(channels_->Connect(node.address), queue_);
+    node.stream = std::make_unique<NodeStream>(channels_->Connect(node.address), *queue_);
     node.check = node.endpoint ? Check::kPassed : Check::kPending;
   }
   if (!node.open || node.writing || node.reconnecting || node.check != Check::kPassed) return;

@@ -8,7 +8,7 @@
 //            its shard if that is known and the node answers; otherwise to the one that answered last, or the next that
 //            can be reached. A node that is no longer named is the last resort. A discovered node is connected in the
 //            background, and gets calls once it is ready.
-//   Threads: any. The sessions have one thread of their own, on which calls end.
+//   Threads: any. The sessions have one thread of their own, on which calls end. It starts with the first call.
 //
 // Read next: tries.cc (which node gets a call, and what follows then), node_stream.h.
 #ifndef TROUPE_CLIENTS_CPP_INTERNAL_CALLS_SESSIONS_H_
@@ -34,9 +34,9 @@
 #include "actor/base/time.h"
 #include "clients/cpp/client_target.h"
 #include "clients/cpp/internal/calls/failover_policy.h"
+#include "clients/cpp/internal/calls/write_ids.h"
 #include "clients/cpp/internal/connections/channel_factory.h"
 #include "clients/cpp/internal/connections/node_stream.h"
-#include "kvstore/keyspace/request_id.h"
 
 namespace troupe {
 
@@ -53,10 +53,9 @@ class Sessions {
   // Ends all calls with kCancelled.
   ~Sessions();
 
-  // An id for a write. Keep it until nothing will be sent under it any more.
-  std::shared_ptr<const RequestId> NewId();
+  WriteIds& ids() { return ids_; }
 
-  // `slot` is that of the call's key. `done` must not block.
+  // Gives a write its request ID. `slot` is that of the call's key. `done` must not block.
   void Begin(Call call, uint16_t slot, Duration timeout, Done done);
   // The address of the node that leads the slot, as far as is known; otherwise empty.
   std::string LeaderOf(uint16_t slot);
@@ -72,9 +71,6 @@ class Sessions {
   // Learns the cluster's nodes in the background, unless that was done recently. Calls about keys do not need it.
   void RefreshNodes();
   const std::shared_ptr<ChannelFactory>& channels() const { return channels_; }
-
-  // Whether the caller is on the thread that delivers answers, which must not wait for one.
-  bool OnOwnThread() const { return std::this_thread::get_id() == thread_.get_id(); }
 
  private:
   // Whether a stream leads to the expected node. It carries calls only after kPassed.
@@ -110,6 +106,7 @@ class Sessions {
   };
   struct UnderWay {
     Call call;
+    std::unique_ptr<const WriteIds::Id> id;  // null for a read
     size_t bytes = 0;
     bool writes = false;
     uint16_t slot = 0;
@@ -143,6 +140,8 @@ class Sessions {
   using Ended = std::vector<std::pair<Done, absl::StatusOr<Answer>>>;
   using Calls = std::unordered_map<uint64_t, UnderWay>;
 
+  // Null for a read.
+  static kv::v1::RequestId* IdFieldOf(Call& call);
   void Run();
   void Take(const NodeStream::Tag& tag, bool ok, Ended& ended) TROUPE_REQUIRES(mutex_);
   void BeginCheck(Node& node) TROUPE_REQUIRES(mutex_);
@@ -166,8 +165,10 @@ class Sessions {
   bool Assign(uint64_t id, UnderWay& call, Instant now) TROUPE_REQUIRES(mutex_);
   // Whether the call goes on, with a retry or with the attempts that are open at other nodes.
   bool MayTryAgain(UnderWay& call, const absl::Status& error, Instant now) TROUPE_REQUIRES(mutex_);
-  // Whether the call is sent again for the sake of writes that were refused for now.
+  // Whether the call is sent again for the sake of writes that were refused for now, or because of their ID.
   bool MayTryRestAgain(UnderWay& call, kv::v1::BatchWriteResponse& response, Instant now) TROUPE_REQUIRES(mutex_);
+  // For a call that no attempt has applied, and whose ID a copy of the client has used.
+  void RetryUnderNewId(UnderWay& call, Instant now) TROUPE_REQUIRES(mutex_);
   static void Failed(Node& node, std::string why, Instant now);
   void Lost(Node& node, Ended& ended) TROUPE_REQUIRES(mutex_);
   // Handles a call whose node has ended the stream with `why`. Returns the call's result, or none if it goes on.
@@ -184,11 +185,12 @@ class Sessions {
 
   const bool endpoints_only_;
   const std::shared_ptr<ChannelFactory> channels_;
-  grpc::CompletionQueue queue_;
+  WriteIds ids_;
+  // This and `wake_` start gRPC, so they wait for the first call, like the thread. A fork before that is harmless.
+  std::optional<grpc::CompletionQueue> queue_;
 
   Mutex mutex_;
   CondVar none_under_way_;
-  RequestIds ids_ TROUPE_GUARDED_BY(mutex_);
   std::vector<std::unique_ptr<Node>> nodes_ TROUPE_GUARDED_BY(mutex_);  // the endpoints come first
   // Former connections of endpoints. They stay until their calls are answered, so that the outcome of writes is known.
   std::vector<std::unique_ptr<Node>> retired_ TROUPE_GUARDED_BY(mutex_);
@@ -205,7 +207,7 @@ class Sessions {
   Instant last_begun_ TROUPE_GUARDED_BY(mutex_);
   bool sleeps_ TROUPE_GUARDED_BY(mutex_) = false;  // the thread looks at no clock
   bool stopping_ TROUPE_GUARDED_BY(mutex_) = false;
-  grpc::Alarm wake_;
+  std::optional<grpc::Alarm> wake_;
 
   std::thread thread_;  // the last member, since it uses the others
 };

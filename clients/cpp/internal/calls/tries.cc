@@ -25,6 +25,42 @@ constexpr Duration kTryAgain = absl::Milliseconds(20);
 constexpr Duration kPauseAtMost = absl::Seconds(1);
 constexpr Duration kMaxTimeForRefusal = absl::Milliseconds(500);
 
+// An outcome has no room for details, so this adds the one that IsIdInUse looks for.
+absl::Status StatusOfOutcome(const kv::v1::BatchWriteResponse::Outcome& outcome) {
+  return AsRefusal(StatusFromWire(outcome.code(), outcome.message()));
+}
+
+// Leaves in the batch only the writes whose ID was refused. `done` later gets their outcomes among the others.
+void KeepOnlyRefusedWrites(kv::v1::BatchWriteRequest& request, kv::v1::BatchWriteResponse& response,
+                           Sessions::Done& done) {
+  std::vector<int> positions;
+  google::protobuf::RepeatedPtrField<kv::v1::BatchWriteRequest::Write> refused;
+  for (int i = 0; i < std::min(response.outcomes_size(), request.writes_size()); ++i) {
+    if (!IsIdInUse(StatusOfOutcome(response.outcomes(i)))) continue;
+    positions.push_back(i);
+    refused.Add()->Swap(request.mutable_writes(i));
+  }
+  request.mutable_writes()->Swap(&refused);
+  Sessions::Answer whole;
+  whole.mutable_batch_write()->Swap(&response);
+  done = [positions = std::move(positions), whole = std::move(whole),
+          done = std::move(done)](absl::StatusOr<Sessions::Answer> rest) mutable {
+    if (rest.ok() && rest->batch_write().outcomes_size() != std::ssize(positions)) {
+      rest = absl::UnknownError("the node's answer has the wrong number of outcomes");
+    }
+    for (int i = 0; i < std::ssize(positions); ++i) {
+      auto& outcome = *whole.mutable_batch_write()->mutable_outcomes(positions[static_cast<size_t>(i)]);
+      if (rest.ok()) {
+        outcome = rest->batch_write().outcomes(i);
+      } else {
+        outcome.set_code(rest.status().raw_code());
+        outcome.set_message(std::string(rest.status().message()));
+      }
+    }
+    done(std::move(whole));
+  };
+}
+
 std::string Text(Duration duration) { return absl::FormatDuration(absl::Trunc(duration, absl::Milliseconds(1))); }
 
 }  // namespace
@@ -238,6 +274,15 @@ bool Sessions::MayTryAgain(UnderWay& call, const absl::Status& error, Instant no
   return true;
 }
 
+void Sessions::RetryUnderNewId(UnderWay& call, Instant now) {
+  call.id = ids_.Replace(*call.id);
+  call.id->Fill(*IdFieldOf(call.call));
+  call.partly_done = false;
+  call.last_error = absl::UnavailableError("a copy of this client had used the request ID; nothing was done");
+  call.node = nullptr;
+  call.look_at = now;
+}
+
 std::optional<absl::Status> Sessions::AfterStreamEnd(uint64_t id, UnderWay& call, const absl::Status& why,
                                                      bool turned_away, Instant now) {
   Node& node = *std::exchange(call.node, nullptr);
@@ -272,18 +317,29 @@ absl::Status Sessions::ExplainNoAnswer(const absl::Status& status) {
 // The whole batch goes again under its id: the shards that have done their part only answer.
 bool Sessions::MayTryRestAgain(UnderWay& call, kv::v1::BatchWriteResponse& response, Instant now) {
   const bool maybe_done = call.maybe_done || !call.open_at.empty();
+  const bool had_effect = call.may_have_written();
   bool again = false;
+  bool id_in_use = false;
   // The outcomes of single writes have no room for a hint. The usual one holds for them, too.
   for (const auto& outcome : response.outcomes()) {
     const absl::Status status = StatusFromWire(outcome.code(), outcome.message());
     call.partly_done |= status.ok();
+    id_in_use |= absl::IsAlreadyExists(status);
     again = again || (!status.ok() && MayTryAgain(call, WithRetryHint(status), now));
   }
   // If no retry is left, the outcomes that are known are worth more than waiting for a silent node.
   if (again && call.look_at < call.deadline) return true;
-  if (!maybe_done) return false;
+  if (id_in_use && !had_effect) {
+    KeepOnlyRefusedWrites(*call.call.mutable_batch_write(), response, call.done);
+    call.maybe_done = false;
+    RetryUnderNewId(call, now);
+    return true;
+  }
   for (auto& outcome : *response.mutable_outcomes()) {
-    const absl::Status status = StatusFromWire(outcome.code(), outcome.message());
+    const absl::Status status = StatusOfOutcome(outcome);
+    // A shard that has done its part in an earlier attempt refuses it once a copy of the client has acknowledged the
+    // ID.
+    if (!maybe_done && !IsIdInUse(status)) continue;
     const absl::Status known = AfterUnknown(status);
     outcome.set_code(known.raw_code());
     outcome.set_message(std::string(known.message()));

@@ -5,6 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "actor/message/future.h"
+#include "clients/cpp/fork_guard.h"
+#include "clients/cpp/internal/calls/callback_thread.h"
 #include "clients/cpp/internal/calls/failover_policy.h"
 #include "clients/cpp/kv_api.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -30,8 +33,8 @@ std::optional<absl::Status> GateResult(const absl::StatusOr<uint32_t>& fetched, 
 }  // namespace
 
 void VersionGate::Require(uint32_t version, absl::Time deadline, Done done) {
-  absl::Status status;
-  {
+  absl::Status status = internal::CheckNotForked();
+  if (status.ok()) {
     const MutexLock lock(mutex_);
     if (closed_) {
       status = absl::CancelledError("cancelled");
@@ -62,10 +65,11 @@ void VersionGate::Close() {
     closed_ = true;
   }
   CancelCalls();
-  if (thread_.joinable()) thread_.join();
+  JoinCallbackThread(thread_);
 }
 
 void VersionGate::Run() {
+  internal::MarkCallbackThread();
   while (true) {
     absl::Duration timeout = kMaxVersionFetch;
     {

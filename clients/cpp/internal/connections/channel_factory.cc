@@ -67,6 +67,7 @@ ChannelFactory::ChannelFactory(ClientOptions options, const std::vector<std::str
     : options_(std::move(options)), uses_tls_(UsesTls(options_)), cluster_(ClusterBinding::Of(endpoints)) {}
 
 absl::Status ChannelFactory::Check() {
+  if (absl::Status usable = grpc_.Begin(); !usable.ok()) return usable;
   if (!uses_tls_) return CheckTraceparent(options_.traceparent);
   {
     const MutexLock lock(mutex_);

@@ -16,6 +16,7 @@
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
 #include "clients/cpp/client_options.h"
+#include "clients/cpp/fork_guard.h"
 #include "clients/cpp/internal/connections/cluster_binding.h"
 #include "clients/cpp/internal/connections/connection_watchdog.h"
 #include "clients/cpp/internal/connections/tls_diagnosis.h"
@@ -41,7 +42,8 @@ class ChannelFactory {
   const ClusterBinding& cluster() const { return *cluster_; }
   ConnectionWatchdog& watchdog() { return watchdog_; }
 
-  // Fails like CheckClientOptions until the options have been valid once. Every call must pass this first.
+  // Fails like CheckClientOptions until the options have been valid once, and like CheckNotForked. Every call must
+  // pass this before it touches gRPC.
   absl::Status Check();
 
   // Starts to connect to host:port, with the files as they are now. If they have become invalid, as in the middle of a
@@ -70,6 +72,7 @@ class ChannelFactory {
   absl::StatusOr<std::shared_ptr<const TlsFiles>> Reload();
   std::optional<TlsProblem> Diagnose(const std::string& address, absl::Time deadline);
 
+  internal::GrpcUse grpc_;
   const ClientOptions options_;
   const bool uses_tls_;
   const std::shared_ptr<ClusterBinding> cluster_;

@@ -18,7 +18,7 @@ std::shared_ptr<ClusterBinding> ClusterBinding::Of(std::vector<std::string> endp
 }
 
 ClusterBinding::ClusterBinding(const std::vector<std::string>& endpoints) {
-  for (const std::string& endpoint : endpoints) answers_.emplace(endpoint, "");
+  for (const std::string& endpoint : endpoints) answers_.emplace(endpoint, Answer());
 }
 
 bool ClusterBinding::has_endpoints() const {
@@ -39,15 +39,21 @@ uint64_t ClusterBinding::moves() const {
 bool ClusterBinding::IsForeign(const std::string& address) const {
   const MutexLock lock(mutex_);
   const auto answer = answers_.find(address);
-  return answer != answers_.end() && !answer->second.empty() && answer->second != id_;
+  return answer != answers_.end() && !answer->second.cluster.empty() && answer->second.cluster != id_;
 }
 
-void ClusterBinding::Observe(const std::string& address, const std::string& cluster) {
+void ClusterBinding::Observe(const std::string& address, const Answer& answer) {
+  const std::string& cluster = answer.cluster;
   const MutexLock lock(mutex_);
-  if (cluster.empty() || !answers_.contains(address) || std::exchange(answers_[address], cluster) == cluster) return;
+  if (cluster.empty() || !answers_.contains(address) || answers_[address] == answer) return;
+  answers_[address] = answer;
   if (id_.empty()) id_ = cluster;
   if (cluster == id_) return;
-  if (std::ranges::any_of(answers_, [&](const auto& each) { return each.second != cluster; })) {
+  // An empty cluster at the same addresses would report the client's keys as missing.
+  const bool all_agree =
+      std::ranges::all_of(answers_, [&](const auto& each) { return each.second.cluster == cluster; });
+  const bool replaces = std::ranges::count(answers_, id_, [](const auto& each) { return each.second.replaces; }) > 0;
+  if (!all_agree || !replaces) {
     std::fprintf(stderr, "troupe: %s belongs to cluster %s, but this client uses cluster %s\n", address.c_str(),
                  cluster.c_str(), id_.c_str());
     return;

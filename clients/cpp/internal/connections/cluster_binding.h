@@ -1,5 +1,5 @@
 // Which cluster a client uses: the first that answers at an endpoint, until every endpoint has answered as one other
-// cluster. docs/guides/sdks.md has this rule, which all SDKs share.
+// cluster that has replaced it, after a restore or a recovery. docs/guides/sdks.md has this rule, which all SDKs share.
 //
 // Read next: cluster_interceptor.h, which applies it to calls.
 #ifndef TROUPE_CLIENTS_CPP_INTERNAL_CONNECTIONS_CLUSTER_BINDING_H_
@@ -31,14 +31,21 @@ class ClusterBinding {
   // Whether the address is an endpoint that last answered as another cluster.
   bool IsForeign(const std::string& address) const;
 
-  // Takes the cluster that a response has named. Only those of endpoints count.
-  void Observe(const std::string& address, const std::string& cluster);
+  // What a response has named. Either may be empty.
+  struct Answer {
+    std::string cluster;
+    std::string replaces;
+
+    bool operator==(const Answer&) const = default;
+  };
+  // Only the answers of endpoints count.
+  void Observe(const std::string& address, const Answer& answer);
 
  private:
   mutable Mutex mutex_;
   std::string id_ TROUPE_GUARDED_BY(mutex_);
   uint64_t moves_ TROUPE_GUARDED_BY(mutex_) = 0;
-  std::map<std::string, std::string> answers_ TROUPE_GUARDED_BY(mutex_);  // the last of each endpoint, or empty
+  std::map<std::string, Answer> answers_ TROUPE_GUARDED_BY(mutex_);  // the last of each endpoint, or empty
 };
 
 }  // namespace troupe

@@ -15,11 +15,14 @@
 namespace troupe {
 
 inline constexpr char kClusterHeader[] = "troupe-cluster";
+inline constexpr char kReplacesHeader[] = "troupe-replaces";
 
-// Empty if the headers or trailers name none.
-inline std::string ClusterIn(const std::multimap<grpc::string_ref, grpc::string_ref>& metadata) {
-  const auto found = metadata.find(kClusterHeader);
-  return found == metadata.end() ? "" : std::string(found->second.data(), found->second.size());
+inline ClusterBinding::Answer ClusterIn(const std::multimap<grpc::string_ref, grpc::string_ref>& metadata) {
+  const auto value_of = [&](const char* name) {
+    const auto found = metadata.find(name);
+    return found == metadata.end() ? std::string() : std::string(found->second.data(), found->second.size());
+  };
+  return {value_of(kClusterHeader), value_of(kReplacesHeader)};
 }
 
 class ClusterInterceptor final : public grpc::experimental::Interceptor {

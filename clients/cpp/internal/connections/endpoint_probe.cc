@@ -21,7 +21,7 @@ std::string AskForCluster(const std::shared_ptr<grpc::Channel>& channel, absl::T
   const grpc::Status status =
       CallUnaryMethod(channel, kIdentifyMethod, context, internal::v1::IdentifyRequest(), response);
   // Another cluster may not know the caller.
-  return status.ok() ? response.cluster_id() : ClusterIn(context.GetServerTrailingMetadata());
+  return status.ok() ? response.cluster_id() : ClusterIn(context.GetServerTrailingMetadata()).cluster;
 }
 
 }  // namespace

@@ -29,15 +29,6 @@ FailoverOptions MessagingCalls::ChangeFailover(size_t request_bytes, absl::Durat
   return options;
 }
 
-RequestId MessagingCalls::TakeId(actor::v1::CallId& wire) {
-  const MutexLock lock(ids_mutex_);
-  const RequestId id = ids_.Next();
-  wire.set_client(EncodeClientId(id.client));
-  wire.set_sequence(id.sequence);
-  wire.set_first_unacked(id.first_unacked);
-  return id;
-}
-
 FailoverOptions AtLeastOnceFailover(absl::Duration timeout) {
   const auto rule = [](const absl::Status& error) {
     const auto details = CallErrorOf(error);

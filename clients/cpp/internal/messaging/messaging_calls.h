@@ -9,9 +9,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "actor/base/mutex.h"
 #include "clients/cpp/internal/calls/retrying_calls.h"
-#include "kvstore/keyspace/request_id.h"
+#include "clients/cpp/internal/calls/write_ids.h"
 #include "troupe/actor/v1/actor.pb.h"
 
 namespace troupe {
@@ -27,20 +26,17 @@ class MessagingCalls : public RetryingCalls {
   template <typename Stub, typename Request, typename Response>
   absl::StatusOr<Response> Change(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
                                   std::type_identity_t<Request> request, absl::Duration timeout) {
-    const RequestId id = TakeId(*request.mutable_request_id());
-    absl::StatusOr<Response> response = Call(method, request, ChangeFailover(request.ByteSizeLong(), timeout));
-    const MutexLock lock(ids_mutex_);
-    ids_.Done(id);
-    return response;
+    return ids_.SendOnce(timeout, [&](const WriteIds::Id& id, absl::Duration left) {
+      id.Fill(*request.mutable_request_id());
+      return Call(method, request, ChangeFailover(request.ByteSizeLong(), left));
+    });
   }
 
  private:
   static FailoverOptions ChangeFailover(size_t request_bytes, absl::Duration timeout);
-  RequestId TakeId(actor::v1::CallId& wire);
 
   const ClientTarget target_;
-  Mutex ids_mutex_;
-  RequestIds ids_ TROUPE_GUARDED_BY(ids_mutex_){BitsForId};
+  WriteIds ids_;
 };
 
 // For a call that waits for handlers. A retry may run them again, so it stays with a node for as long as that answers.

@@ -54,7 +54,7 @@ TEST_F(CommandFormatTest, NewFieldsCountOnlyInFormat4) {
     EXPECT_TRUE(has_new_field());
     command[0] = 3;
     EXPECT_FALSE(has_new_field());
-    command[0] = kDiskSpaceFormat + 1;
+    command[0] = kFingerprintFormat + 1;
     EXPECT_EQ(DecodeCommand(command).status().code(), Code::kDataLoss);
   }
 }

@@ -97,6 +97,10 @@ Task<absl::Status> CountUp(Caller& caller, SplitLedger& ledger) {
   }
 }
 
+Task<absl::Status> WriteThroughCopies(Caller& caller, SplitLedger& ledger) {
+  return WriteAsCopy(caller, ledger.copies);
+}
+
 // The node gives these writes their request IDs.
 Task<absl::Status> CountWithoutId(Caller& caller, SplitLedger& ledger) {
   kv::v1::TxnRequest txn;
@@ -458,7 +462,8 @@ Task<absl::Status> PutToKeyspace(Caller& caller, SplitLedger& ledger) {
 }
 
 constexpr SplitClient kSplitClients[] = {
-    {"counters", CountUp, 2},
+    {"counters", CountUp, 2, /*in_every_run=*/true},
+    {"copied clients", WriteThroughCopies, 3, /*in_every_run=*/true},
     {"writes without an ID", CountWithoutId},
     {"batches", RepeatBatch},
     {"reads", ReadCounter, 2},
@@ -496,6 +501,8 @@ Task<absl::Status> PrepareSplitClients(Caller& caller, SplitLedger& ledger) {
   pool.set_initial_json(R"({"n": 0})");
   const auto has_pool = co_await CallMessaging(caller, &TroupeNode::state_pools, &StatePools::CreateStatePool, pool);
   if (!has_pool.ok()) co_return has_pool.status();
+  const absl::Status prepared = co_await PrepareCopiedClients(caller);
+  if (!prepared.ok()) co_return prepared;
   co_return co_await CountUp(caller, ledger);
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "tests/progress/caller.h"
+#include "tests/progress/copied_clients.h"
 
 namespace troupe::sim {
 
@@ -19,6 +20,7 @@ struct SplitLedger {
   std::map<uint32_t, uint64_t> revisions;   // of the counters' shards, as a session keeps them
   uint64_t lock_token = 0;
   bool lock_is_held = false;
+  CopyLedger copies;
 };
 
 struct SplitClient {
@@ -26,6 +28,7 @@ struct SplitClient {
   // One operation, which the trial repeats.
   Task<absl::Status> (*run)(Caller&, SplitLedger&);
   int callers = 1;
+  bool in_every_run = false;
 };
 
 // Creates what the clients read. The nodes must host the actor type `counter`.

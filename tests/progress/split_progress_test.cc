@@ -29,6 +29,8 @@ void RunSplitSeeds(bool with_faults) {
     EXPECT_GE(coverage[client.name], seeds.size() / 50) << client.name;
   }
   EXPECT_GE(coverage[SplitClients().front().name], seeds.size() / 2);
+  std::cout << coverage[kRefusedCopies] << " writes of copied clients were refused\n";
+  EXPECT_GE(coverage[kRefusedCopies], seeds.size() / 2);
 }
 
 TEST(SplitProgressTest, NoRequestFailsWhenSplitsAreTheOnlyEvent) { RunSplitSeeds(/*with_faults=*/false); }

@@ -48,6 +48,7 @@ class SplitTrial {
     for (const auto phase : {&SplitTrial::Boot, &SplitTrial::StartClients, &SplitTrial::Split, &SplitTrial::Drain}) {
       if (ok()) (this->*phase)();
     }
+    coverage_[kRefusedCopies] += ledger_.copies.refusals;
     return findings_.status();
   }
 
@@ -65,7 +66,7 @@ class SplitTrial {
 
   void StartClients() {
     for (const SplitClient& client : SplitClients()) {
-      if (&client != SplitClients().data() && !random_.PerMille(300)) continue;
+      if (!client.in_every_run && !random_.PerMille(300)) continue;
       for (int i = 0; i < client.callers; ++i) Spawn(client.name, Repeat(NewCaller(), client));
     }
     RunForUpTo(Milliseconds(500));

@@ -20,6 +20,8 @@ namespace troupe::sim {
 
 // For each client, the operations that began before a seal and ended after it.
 using SplitCoverage = std::map<std::string, uint64_t>;
+// One more entry, which counts the writes that were refused because a copy of their client had used the ID.
+inline constexpr char kRefusedCopies[] = "refused copies";
 
 absl::Status CheckSplitsUnderLoad(uint64_t seed, bool with_faults, SplitCoverage& coverage);
 

@@ -41,6 +41,19 @@ TEST(AnsweredRequestsTest, WhatTheClientHasIsForgottenAndNotNew) {
   EXPECT_EQ(Find(answered, {{1, 1}, 3, 2}, 0), Known::kAnswered);
 }
 
+TEST(AnsweredRequestsTest, AnotherFingerprintIsAnotherWriteAlsoAfterASplit) {
+  AnsweredRequests answered;
+  answered.Add({{1, 1}, 1, 1, {5}}, At(1, 0), Version(1));
+  answered.Add({{1, 1}, 2, 1}, At(2, 0), Version(2));
+  const AnsweredRequests child = AnsweredRequests::Restore(answered.Export(0), {}).value();
+  for (const AnsweredRequests* table : {&std::as_const(answered), &child}) {
+    EXPECT_EQ(Find(*table, {{1, 1}, 1, 1, {5}}, 0), Known::kAnswered);
+    EXPECT_EQ(Find(*table, {{1, 1}, 1, 1, {7}}, 0), Known::kInUse);
+    EXPECT_EQ(Find(*table, {{1, 1}, 1, 1}, 0), Known::kAnswered) << "its leader has not heard of the upgrade";
+    EXPECT_EQ(Find(*table, {{1, 1}, 2, 1, {7}}, 0), Known::kAnswered) << "it was answered before the upgrade";
+  }
+}
+
 TEST(AnsweredRequestsTest, AnExportKnowsTheSameWithoutTheAcknowledgedAnswers) {
   AnsweredRequests answered;
   answered.Add({{2, 2}, 1, 1}, At(1, 1), Version(1));

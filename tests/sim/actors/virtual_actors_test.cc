@@ -337,8 +337,26 @@ TEST_F(TurnTest, AnAcknowledgedRequestIdLosesItsReceiptAndNeverRunsAgain) {
   EXPECT_EQ(Ask(WithId(ActCall("probe:a", "append: 'b'"), 2, /*first_unacked=*/2)), "a,b");
   EXPECT_EQ(Head("probe:a").receipts(0).receipts_size(), 1);
   RestartAll();
-  EXPECT_EQ(Ask(first), "DUPLICATE MAYBE_DELIVERED");
+  EXPECT_EQ(Ask(first), "REQUEST_ID_IN_USE NOT_DELIVERED");
   EXPECT_EQ(Read("probe:a"), "a,b");
+}
+
+TEST_F(TurnTest, AnotherCallUnderAKnownRequestIdIsRefusedBeforeItsHandlerRuns) {
+  const actor::v1::Call first = WithId(ActCall("probe:a", "append: 'a'"), 1);
+  std::vector<Pending<actor::v1::Reply>> replies(3);
+  for (size_t i = 0; i < replies.size(); ++i) {
+    actor::v1::Call copy = first;
+    copy.mutable_request_id()->set_nonce(i);
+    cluster_.BeginAsk("n1", copy, Seconds(5), ActorCluster::Into(replies[i]));
+  }
+  std::vector<std::string> results;
+  for (const auto& reply : replies) results.push_back(Describe(cluster_.Await(reply)));
+  const std::string refused = "REQUEST_ID_IN_USE NOT_DELIVERED";
+  EXPECT_THAT(results, testing::ElementsAre("a", refused, refused));
+  RestartAll();
+  EXPECT_EQ(Ask(WithId(ActCall("probe:a", "append: 'b'"), 1)), refused);
+  EXPECT_EQ(Ask(first), "a");
+  EXPECT_EQ(Stored("probe:a"), "a");
 }
 
 TEST_F(TurnTest, ReceiptsThatDoNotFitIntoTheHeadGetRowsUntilTheyExpire) {

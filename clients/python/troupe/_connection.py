@@ -181,8 +181,8 @@ class Connection:
         Connection._all.add(self)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        """A copy is a new connection with the same settings."""
-        return Connection, (self.endpoints, self.credentials, self.timeout, self._spread)
+        """A copy is a new connection with the same settings, and stays with the same cluster."""
+        return Connection, (self.endpoints, self.credentials, self.timeout, self._spread), {"binding": self.binding}
 
     def _start_over(self) -> None:
         # The program may have given `random` the same seed in all its processes.

@@ -43,7 +43,9 @@ export class ClusterBinding {
     }
     const mismatch = `${endpoint} belongs to cluster ${cluster}, but this client uses cluster ${this.id}`;
     if (changed) this.log(mismatch);
-    const remedy = `make that node rejoin, or restart the client if it is meant to use cluster ${cluster}`;
+    const remedy =
+      "if a restore is replacing this client's cluster, finish it; " +
+      `otherwise make that node rejoin, or restart the client if it is meant to use cluster ${cluster}`;
     return new OtherClusterError("UNAVAILABLE", `${mismatch}; ${remedy}`);
   }
 }

@@ -34,12 +34,18 @@ def forked(function):
     check.assertEqual(child.exitcode, 0)
 
 def forked_in_c(function):
-    # Python runs none of its hooks, so a thread that waits for the GIL must not ask for it at the fork.
+    # Python runs none of its hooks, so it would hang in the child if a thread waited for the GIL at the fork. With this
+    # interval, we get the GIL back only when the SDK's thread has blocked.
     sys.setswitchinterval(3600)
+    blocked, forked = threading.Event(), threading.Event()
+    if shared := troupe._loop._shared:
+        shared.loop.call_soon_threadsafe(lambda: (blocked.set(), forked.wait()))
+        blocked.wait()
     if (pid := ctypes.PyDLL(None).fork()) == 0:
         signal.alarm(30)
         function()
         sys.exit()
+    forked.set()
     check.assertEqual(os.waitpid(pid, 0)[1], 0)
 """
 
@@ -205,7 +211,24 @@ class PythonProgramsTest(node.NodeTest):
                     client.set("used", "")
         """)
 
-    def test_a_copy_has_the_settings_of_its_client_and_nothing_else(self) -> None:
+    def test_a_pickled_client_stays_away_from_an_empty_cluster(self) -> None:
+        address, pickled = node.lasting_address(), os.path.join(self.directory, "client")
+        real = self.start_node("--shards=1", name="real", listen=address)
+        run_program("""
+            import pathlib, pickle
+            client.set("k", "v")
+            pathlib.Path(sys.argv[1]).write_bytes(pickle.dumps(client))
+        """, pickled, TROUPE_ENDPOINT=address)
+        real.kill()
+        self.start_node("--shards=1", name="empty", listen=address)
+        run_program("""
+            import pathlib, pickle
+            own = pickle.loads(pathlib.Path(sys.argv[1]).read_bytes())
+            check.assertIsNone(client.get("k"))
+            check.assertRaisesRegex(troupe.UnavailableError, "belongs to cluster", own.get, "k", timeout=3)
+        """, pickled, TROUPE_ENDPOINT=address)
+
+    def test_a_copy_has_the_settings_of_its_client_and_none_of_its_calls(self) -> None:
         self.run_program("""
             import copy, pickle
             copiers = (copy.copy, copy.deepcopy, lambda each: pickle.loads(pickle.dumps(each)))

@@ -31,7 +31,8 @@ final class ClusterBinding {
     final mismatch = '$endpoint belongs to cluster $cluster, but this client uses cluster $_id';
     if (changed) _log(mismatch);
     return OtherCluster(
-      '$mismatch; make that node rejoin, or restart the client if it is meant to use cluster $cluster',
+      "$mismatch; if a restore is replacing this client's cluster, finish it; "
+      'otherwise make that node rejoin, or restart the client if it is meant to use cluster $cluster',
     );
   }
 }

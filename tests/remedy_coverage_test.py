@@ -16,7 +16,8 @@ EXEMPT = [
     "while the node still runs",  # tests/process/mishaps/mishaps_test.py runs it
     "troupe pool quota POOL SIZE",  # likewise
     "see troupe-node recover --help",  # an error at a node's start, which status never prints
-    "troupe restore DIR --again",  # tests/process/backup/restore_test.py runs it
+    "--again` with that backup, unless",  # tests/process/backup/restore_test.py runs it
+    "troupe restore --abandon",  # likewise, with the other command of that remedy
     "can take its replicas, and run",  # only in the log: status prints LostNodeRemedy instead
     "remove those that are no longer used",  # an error for a worker, which status never prints
     "already in use with durable state",  # likewise

@@ -82,7 +82,7 @@ def command_rows(group: str, entry: str) -> Iterator[Row]:
     usage, summary = find(r"\A\\fB(.*)\\fR\n(.*)", entry)[0].groups()
     name = usage.split()[0]
     flags = re.findall(r"^\.TP\n\\fB(--.*)\\fR$", entry, re.MULTILINE)
-    usage = usage.replace("[--FLAG...]", " ".join(f"[{flag}]" for flag in flags))
+    usage = usage.replace("[--FLAG...]", " ".join(f"[{flag}]" for flag in flags if flag not in usage.split()))
     require((flag.split("=")[0] for flag in flags), [usage])
     yield Row(group, "Command", usage.split(", or: "), summary)
     subcommands = find(rf"^({name} .*?)  +(.)(.*)", entry) if "SUBCOMMAND" in usage and name != "help" else []

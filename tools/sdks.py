@@ -68,7 +68,8 @@ def test_current(job: Job) -> None:
                 run_scenarios(job, language, root / language)
                 test_release(job, language, RELEASES[-1])
         if installed >= {"python", "typescript", "go"}:
-            process_tests("orders", "jobs", "sdk_workers", "workflow_faults")(job, "workers", SDK_ROOT=str(root))
+            workers = process_tests("orders", "jobs", "sdk_workers", "workflow_faults", "workflow_run_formats")
+            workers(job, "workers", SDK_ROOT=str(root))
         else:
             with job.line("workers"):
                 job.skip("not tested: it needs the SDKs for Python, TypeScript and Go")

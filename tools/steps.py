@@ -120,7 +120,7 @@ GATE = [
     Step("sdks", sdks.test_current, "test sdks partitions", minutes=50,
          reads="clients/* bench/messaging/* tests/compat/mocks/*",
          tests=process_tests("sdk_conformance", "room", "released_sdk", "orders", "jobs", "sdk_workers",
-                             "workflow_faults")),
+                             "workflow_faults", "workflow_run_formats")),
     Step("proxies", actions.proxies, "test partitions", minutes=1, tests=process_tests("proxies")),
     Step("deploy", partial(actions.deploy, package="./run package --quick"), "test package deploy", minutes=5,
          tests=process_tests("deploy_packages", "deploy_containers", "deploy_glibc", "deploy_manifests"),

@@ -169,6 +169,14 @@ groups:
         annotations:
           summary: "Rebalancing has been paused for a day."
           description: "Run troupe rebalance resume, unless the pause is still needed."
+      - alert: TroupeRestoreUnfinished
+        expr: max by (job) (troupe_restore_unfinished) > 0
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A restore is unfinished, so the cluster serves no data."
+          description: "Unless the restore is still running, repeat it with --again. See troupe status."
       - alert: TroupeSplitWaiting
         expr: max by (job, reason) (troupe_split_waiting) > 0
         for: 1h

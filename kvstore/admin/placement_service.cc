@@ -187,8 +187,9 @@ void PlacementService::Commit(ClusterMap before, ClusterMap after, Instant deadl
   Done<ClusterMap> adopt = [this, deadline, nodes = std::move(nodes),
                             done = std::move(done)](absl::StatusOr<ClusterMap> map) mutable {
     if (!map.ok()) return done(std::move(map));
-    Distribute(*map, nodes, deadline,
-               [map, done = std::move(done)](const absl::Status&) mutable { done(std::move(map)); });
+    Distribute(*map, nodes, deadline, [map, done = std::move(done)](const absl::Status& taken) mutable {
+      map->restoring && !taken.ok() ? done(taken) : done(std::move(map));
+    });
   };
   if (after == before) return adopt(std::move(after));
   Future<std::vector<WriteOutcome>> written =
@@ -208,7 +209,13 @@ void PlacementService::Distribute(const ClusterMap& map, const std::vector<std::
   const auto answers = std::make_shared<FanIn<absl::Status>>(absl::OkStatus(), std::move(done));
   for (const std::string& node : nodes) {
     const absl::StatusOr<Address<Placement>> placement = cluster_.Lookup<Placement>(PlacementName(node));
-    if (placement.ok()) placement->Ask(TakeMap{map}, StepTimeout(deadline)).Then([answers](const absl::Status&) {});
+    if (!placement.ok()) continue;
+    placement->Ask(TakeMap{map}, StepTimeout(deadline)).Then([answers, node](const absl::Status& taken) {
+      if (taken.ok()) return;
+      answers->Update([&](absl::Status& all) {
+        all = absl::UnavailableError(absl::StrCat("node ", node, " has not taken the cluster map: ", taken.message()));
+      });
+    });
   }
 }
 

@@ -48,10 +48,10 @@ class PlacementService {
   template <typename Response>
   void Change(Edit<Response> edit, Instant deadline, Done<Response> done);
   void ReadMap(Instant deadline, Done<ClusterMap> done);
-  // Ends when this node routes by the new map, and around a restore all nodes that answer. kAborted: another change
-  // came first.
+  // Ends when this node routes by the new map, and around a restore all live nodes. kAborted: another change came
+  // first.
   void Commit(ClusterMap before, ClusterMap after, Instant deadline, Done<ClusterMap> done);
-  // Ends when each node has taken the map or failed to. One that has missed it pulls it later.
+  // Ends when each live node has taken the map, or with the error of one that has not. That one pulls it later.
   void Distribute(const ClusterMap& map, const std::vector<std::string>& nodes, Instant deadline, StatusDone done);
   absl::Status CheckAdmitted(const ClusterMap& map, const std::string& name) const;
 

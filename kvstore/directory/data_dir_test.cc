@@ -95,7 +95,7 @@ TEST_F(DataDirTest, WritesWhoItIsForPeopleToRead) {
   EXPECT_EQ(text.substr(0, text.find("checksum = ")),
             absl::StrCat("# Who this data belongs to. Written by troupe-node at each start; "
                          "not to be edited.\n"
-                         "format = 15\n"
+                         "format = 16\n"
                          "cluster_id = \"00000000000000000000000000000001\"\n"
                          "node_id = \"00000000000000000000000000000002\"\n"
                          "node_name = \"n1\"\n"
@@ -227,21 +227,22 @@ TEST_F(DataDirTest, SaysThatItIsInUseAlsoWhenNodeTellsNothing) {
   absl::StatusOr<std::unique_ptr<DataDir>> dir = Open();
   ASSERT_TRUE(dir.ok()) << dir.status();
   Write(path_ + "/NODE", "junk");
-  EXPECT_THAT(std::string(Open().status().message()), StartsWith(path_ + " is in use by another process\n"));
+  EXPECT_THAT(std::string(Open().status().message()),
+              StartsWith(absl::StrCat(path_, " is in use by the process with pid ", getpid(), "\n")));
 }
 
 TEST_F(DataDirTest, RefusesANewerFormatWhateverElseItHolds) {
   for (const char* rest : {"", "\nshape = round", "\n[section]\n???"}) {
     EXPECT_EQ(
-        OpenEdited("format = 15", absl::StrCat("format = 16", rest)),
-        absl::FailedPreconditionError(path_ + "/NODE has format 16; this troupe-node understands formats 4 to 15\n"
+        OpenEdited("format = 16", absl::StrCat("format = 17", rest)),
+        absl::FailedPreconditionError(path_ + "/NODE has format 17; this troupe-node understands formats 4 to 16\n"
                                               "  run the newer troupe-node, or give this node another --data-dir"));
   }
 }
 
 TEST_F(DataDirTest, RefusesAnOlderFormatAndNamesTheWayOver) {
   for (const char* format : {"1", "3"}) {
-    const absl::Status refused = OpenEdited("format = 15", absl::StrCat("format = ", format));
+    const absl::Status refused = OpenEdited("format = 16", absl::StrCat("format = ", format));
     EXPECT_EQ(refused.code(), absl::StatusCode::kFailedPrecondition);
     EXPECT_THAT(std::string(refused.message()), StartsWith(absl::StrCat(path_, "/NODE has format ", format, ";")));
     EXPECT_THAT(std::string(refused.message()), HasSubstr("run: troupe export > keys.jsonl\n"));
@@ -346,7 +347,7 @@ TEST_F(DataDirTest, RefusesStateWithoutNode) {
 TEST_F(DataDirTest, OpensAndRenewsADirectoryOfTheFormatBefore) {
   Found();
   const std::string text = NodeText();
-  Write(path_ + "/NODE", absl::StrReplaceAll(text.substr(0, text.find("checksum")), {{"format = 15", "format = 4"}}));
+  Write(path_ + "/NODE", absl::StrReplaceAll(text.substr(0, text.find("checksum")), {{"format = 16", "format = 4"}}));
   Found();
   EXPECT_THAT(NodeText(), HasSubstr("format = 5\n"));
   EXPECT_THAT(NodeText(), HasSubstr("checksum = "));
@@ -355,7 +356,7 @@ TEST_F(DataDirTest, OpensAndRenewsADirectoryOfTheFormatBefore) {
 TEST_F(DataDirTest, KeepsFormatTwoUntilTheMigrationCommits) {
   Found();
   const std::string old =
-      absl::StrReplaceAll(NodeText().substr(0, NodeText().find("checksum")), {{"format = 15", "format = 2"}});
+      absl::StrReplaceAll(NodeText().substr(0, NodeText().find("checksum")), {{"format = 16", "format = 2"}});
   Write(path_ + "/NODE", old);
   EXPECT_TRUE(Open().value()->needs_migration());
   EXPECT_EQ(NodeText(), old);
@@ -467,10 +468,10 @@ TEST_F(DataDirTest, SaysWhatIsDamagedInNode) {
     std::string from, to, error;
   };
   const Row kRows[] = {
-      {"format = 15\n", "", "its first key is not format"},
-      {"format = 15", "format = 15\nformat = 3", "its first key is not format"},
-      {"format = 15", "format = 0", "there is no such format"},
-      {"format = 15", "format = one", "there is no such format"},
+      {"format = 16\n", "", "its first key is not format"},
+      {"format = 16", "format = 16\nformat = 3", "its first key is not format"},
+      {"format = 16", "format = 0", "there is no such format"},
+      {"format = 16", "format = one", "there is no such format"},
       {"pid = ", "pid ", "line 8 is not key = value"},
       {"pid = ", "pid = -", "pid makes no sense"},
       {"pid = ", "pid = 99999999999999999999", "pid makes no sense"},

@@ -145,6 +145,7 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& args) {
   Flags flags;
   for (size_t i = 0; i < args.size(); ++i) {
     const std::string& arg = args[i];
+    if (arg == "init") return Invalid("init comes before the flags: troupe-node init --FLAG...");
     if (!absl::StartsWith(arg, "-") || arg == "-" || arg == "--") {
       return Invalid(absl::StrCat(QuotedValue(arg), ": every argument of troupe-node is a flag; see --help"));
     }

@@ -397,6 +397,7 @@ TEST(NodeConfigTest, AWrongFlagIsNamedWithWhatWasMeant) {
   EXPECT_EQ(machine.Error({"--name=a", "--name=a"}), "--name: given twice");
   EXPECT_EQ(machine.Error({"--print-config=yes"}), "--print-config: takes no value");
   EXPECT_EQ(machine.Error({"start"}), "\"start\": every argument of troupe-node is a flag; see --help");
+  EXPECT_EQ(machine.Error({"--name=a", "init"}), "init comes before the flags: troupe-node init --FLAG...");
   EXPECT_EQ(machine.Error({"--"}), "\"--\": every argument of troupe-node is a flag; see --help");
 }
 

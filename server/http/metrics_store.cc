@@ -240,6 +240,7 @@ void AddPlacement(TroupeNode& node, const States& led, MetricsText& page) {
           {{"shard", shard == kMapShard ? "map" : absl::StrCat(shard)}});
   }
   gauge("troupe_rebalancing_paused", "1 if an operator has paused rebalancing.", map.paused);
+  gauge("troupe_restore_unfinished", "1 while an unfinished restore keeps applications out.", map.restoring);
   gauge("troupe_replication_factor", "The configured replication factor.", map.replication_factor);
   gauge("troupe_cluster_version", "The cluster version in force.", map.version);
   gauge("troupe_cluster_map_epoch", "Epoch of this node's cluster map, which grows with each change.", map.epoch);

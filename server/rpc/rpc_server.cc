@@ -59,7 +59,9 @@ absl::Status RpcServer::CheckCluster(const std::string& meant) const {
   if (meant.empty() || !has_identity_ || meant == cluster_id_) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat(
       "node ", node_name_, " belongs to cluster ", cluster_id_, ", but this client uses cluster ",
-      absl::CHexEscape(meant), "; make that node rejoin, or restart the client with the endpoints of one cluster"));
+      absl::CHexEscape(meant),
+      "; if a restore is replacing this client's cluster, finish it; otherwise make that node rejoin, or restart the "
+      "client if it should use the new cluster"));
 }
 
 void RpcServer::ServeUntilOpen(std::map<std::string, RpcMethod> methods) {

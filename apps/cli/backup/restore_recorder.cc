@@ -82,7 +82,12 @@ absl::Status RestoreRecorder::CloseCluster() {
 absl::Status RestoreRecorder::Finish() {
   absl::Status stored = Store(/*finished=*/true);
   if (!stored.ok() || !can_close_) return stored;
-  return SetRestoring(call_, false, is_own_backup_ ? "" : manifest_.cluster_id(), patience_);
+  const Invocation& flags = call_.invocation;
+  // Otherwise the old cluster's clients would miss data here, or find that of others.
+  const bool is_copy = !manifest_.incomplete() && !flags.Has("--mix") &&
+                       (!flags.Has("--skip-actors") || manifest_.actors().files().empty()) &&
+                       (!flags.Has("--skip-keyspaces") || manifest_.keyspaces().count() == 0);
+  return SetRestoring(call_, false, is_copy && !is_own_backup_ ? manifest_.cluster_id() : "", patience_);
 }
 
 absl::Status RestoreRecorder::Begin() {

@@ -296,10 +296,11 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         target = self.back_up_a_transfer_in_flight()
         self.kill_after("TrackActorRestore", 4, target, "restore", self.backup)
         self.assertIn("--again", self.troupe(target, "restore", self.backup, code=5))
-        self.assertIn("is unfinished", self.troupe(target, "status"))
+        self.assertIn("is unfinished", self.troupe(target, "status", code=6))
         # Each attempt repeats the file that the one before has written, but not recorded.
         for files in (1, 2, 2, 2):
             self.kill_after("RestoreActorRows", files, target, "restore", "--again", self.backup)
+        self.troupe(target, "restore", "--abandon")
         node.wait_until("the transfer arrives", lambda: balance(target, "bob") == 130)
         ask(target, "account:alice", "Transfer", to="bob", amount=5)
         for _ in range(2):
@@ -312,6 +313,7 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
     def test_a_restore_notices_an_actor_that_was_called_too_early(self):
         target = self.back_up_a_transfer_in_flight()
         self.kill_after("RestoreActorRows", 1, target, "restore", self.backup)
+        self.troupe(target, "restore", "--abandon")
         ask(target, "account:bob", "Deposit", amount=1)
         refusal = self.troupe(target, "restore", "--again", self.backup, code=5)
         self.assertIn('"account:bob" was called before the restore was complete', refusal)

@@ -243,6 +243,7 @@ class FencingTest(node.NodeTest):
         restore_until("RestoreSystemRows", 1)
         restore_until("RaiseRevisions", 1)
         restore_until("RestoreKeys", 1)
+        self.troupe(target, "restore", "--abandon")
         self.assertEqual(len(versions(target)), 1000)
         # A client that comes too early gets a new version, and the rest of the restore keeps its write.
         missing = min(set(keys) - set(versions(target)))
@@ -262,6 +263,7 @@ class FencingTest(node.NodeTest):
         self.troupe(n1, "del", "a")
         refused = self.troupe(n1, "restore", "--above-revision=%d" % (2**64 - 1), self.backup, code=5)
         self.assertIn("above %d at most" % 2**61, refused.stderr)
+        self.troupe(n1, "restore", "--abandon")
         self.assertEqual(versions(n1), {})
         earlier_release = Relay(self, n1, unknown=["RaiseRevisions"])
         self.assertIn("cannot raise revisions", self.troupe(earlier_release, "restore", self.backup).stderr)

@@ -2,6 +2,7 @@
 
 import json
 import os
+import queue
 import re
 import subprocess
 import tarfile
@@ -13,6 +14,7 @@ import grpc
 import node
 from fencing_test import Relay, restore_keys
 
+from troupe.actor.v1 import actor_pb2
 from troupe.kv.v1 import backup_pb2, kv_pb2
 
 
@@ -37,6 +39,12 @@ class RestoreTest(actor_backups.ActorBackupCase):
 
     def warnings(self):
         return self.summary(self.target, "status")["warnings"]
+
+    def problems(self):
+        return self.target.api("status").get("problems", [])
+
+    def replaces_a_cluster(self, at):
+        return "troupe-replaces" in dict(at.kv.List.with_call(kv_pb2.ListRequest())[1].initial_metadata())
 
     def back_up_twice(self):
         for batch in range(3):
@@ -82,18 +90,57 @@ class RestoreTest(actor_backups.ActorBackupCase):
         self.back_up_twice()
         self.kill_after("RestoreKeys", 1, self.target, "restore", self.backup)
         self.target.kill()
-        self.troupe(self.target.start(), "status", "--wait=healthy")
-        [warning] = self.warnings()
-        made = json.loads((self.backup / "MANIFEST").read_text().splitlines()[0])["made"]
-        self.assertIn(f"from {made} is unfinished", warning["summary"])
+        self.target.start()
+        node.wait_until("only the restore is a problem", lambda: len(self.problems()) == 1)
+        [problem] = self.problems()
+        self.assertIn("a restore is unfinished", problem["summary"])
+        self.assertEqual(self.target.metric("troupe_restore_unfinished"), 1)
         partial = self.backup.with_name("partial")
         self.assertIn("none was made", self.troupe(self.target, "backup", partial, code=6))
         said = self.troupe(self.target, "backup", partial, "--allow-incomplete", "-o", "json")
         self.assertRegex(said, '(?s)"incomplete":true.*may lack data')
-        remedy = warning["remedy"].split("`")[1].split()[1:]
+        remedy = problem["remedy"].split("`")[1].split()[1:]
         said = self.troupe(self.target, *(self.backup if word == "DIR" else word for word in remedy))
         self.assertEqual(said, "OK  restored 500 keys; kept 1,000 existing keys\n")
-        self.assertEqual(self.warnings(), [])
+        self.assertEqual((self.problems(), self.warnings()), ([], []))
+
+    def test_a_half_restored_cluster_serves_no_data_until_the_restore_is_abandoned(self):
+        self.back_up_twice()
+        other = self.start_node("--join=" + self.target.address, "--etcd-listen=127.0.0.1:0", name="other")
+        calls = queue.SimpleQueue()
+        self.addCleanup(calls.put, None)
+        session = other.kv.Session(iter(calls.get, None), timeout=3 * node.DEADLINE)
+
+        def increment_in_session():
+            calls.put(kv_pb2.SessionRequest(calls=[{"id": 1, "increment": {"key": b"key/2/7", "by": 1}}]))
+            return next(answer for response in session for answer in response.answers)
+
+        calls.put(kv_pb2.SessionRequest(calls=[{"id": 9, "get": {"key": b"k"}}]))
+        next(response for response in session if response.answers)
+        self.kill_after("RestoreKeys", 1, self.target, "restore", self.backup)
+        self.assertIn(b"until its restore has finished", increment_in_session().error)
+        for at in (self.target, other):
+            self.assert_refused(grpc.StatusCode.UNAVAILABLE, at.kv.Get, kv_pb2.GetRequest(key=b"k"), says="restore")
+            self.assert_refused(grpc.StatusCode.UNAVAILABLE, at.actors.Ask, actor_pb2.Call(actor="counter:a"))
+            self.assertEqual(at.http("/v1/kv/k", "PUT", b"v")[0], 503)
+        with grpc.insecure_channel(other.etcd_address) as etcd:
+            self.assert_refused(grpc.StatusCode.UNAVAILABLE, etcd.unary_unary("/etcdserverpb.KV/Range"), b"\x0a\x01k")
+        self.assertIn("add --again", self.troupe(self.target, "restore", self.backup, code=5))
+
+        [problem] = self.problems()
+        self.assertIn("abandoned", self.troupe(self.target, *problem["remedy"].split("`")[3].split()[1:]))
+        self.assertIn("1000", self.troupe(other, "count").replace(",", ""))
+        self.assertEqual(self.problems(), [])
+        self.assertFalse(self.replaces_a_cluster(other))
+        self.assertIn("no restore is unfinished", self.troupe(self.target, "restore", "--abandon"))
+
+    def test_a_restore_that_adds_to_a_cluster_in_use_leaves_it_open(self):
+        self.back_up_twice()
+        self.kill_after("RestoreKeys", 1, self.source, "restore", self.backup, "--again")
+        self.assertEqual(self.troupe(self.source, "get", "later"), "1\n")
+        [warning] = self.summary(self.source, "status")["warnings"]
+        made = json.loads((self.backup / "MANIFEST").read_text().splitlines()[0])["made"]
+        self.assertIn(f"from {made} is unfinished", warning["summary"])
 
     def test_a_restore_that_begins_during_a_backup_makes_it_fail(self):
         self.back_up_twice()
@@ -158,13 +205,15 @@ class RestoreTest(actor_backups.ActorBackupCase):
         self.troupe(self.source, "backup", self.backup)
         self.assertNotIn("warning", self.troupe(self.target, "restore", self.backup, "--skip-actors"))
         self.assertEqual(self.warnings(), [])
+        self.assertFalse(self.replaces_a_cluster(self.target))
         self.kill_after("RestoreActorRows", 1, self.target, "restore", self.backup)
         said = self.troupe(self.target, "restore", self.backup, "--again", "--skip-actors")
-        self.assertIn("is unfinished", self.troupe(self.target, "status"))
+        self.assertIn("is unfinished", self.troupe(self.target, "status", code=6))
         self.assertIn("stays unfinished", said)
         for flags in ([], ["--skip-actors"]):
             self.troupe(self.target, "restore", self.backup, "--again", *flags)
             self.assertEqual(self.warnings(), [])
+            self.assertTrue(self.replaces_a_cluster(self.target))
 
     def test_an_invalid_record_is_refused(self):
         track = actor_backups.backup_service(self.target).TrackActorRestore

@@ -114,12 +114,18 @@ class OtherClusterTest(ScriptTest):
         old.disconnect()
         return self.start_empty("new-" + old.name, old.address, *flags)
 
+    def restore(self, source: node.Node, target_address: str) -> None:
+        self.run_cli("--endpoint=" + target_address, "restore", source.data_dir + ".backup")
+
+    def back_up(self, source: node.Node) -> None:
+        self.run_cli("--endpoint=" + source.address, "backup", source.data_dir + ".backup")
+
     def assert_notice(self, line: str, notice: str) -> str:
         """Returns the command's result, which follows the notice."""
         self.assertIn(notice, self.command(line))
         return self.cli.stdout.readline()
 
-    def test_a_script_stays_with_its_cluster_until_all_endpoints_have_another(self) -> None:
+    def test_a_script_stays_with_its_cluster_until_all_endpoints_have_its_restored_copy(self) -> None:
         first = node.lasting_address()
         own = self.start_empty("own", node.lasting_address())
         own_id = cluster_of(own)
@@ -138,16 +144,42 @@ class OtherClusterTest(ScriptTest):
 
         own.start(listen=own.address)
         self.assertIn("mine", self.command("get k"))
+        self.back_up(own)
+        self.restore(own, first)
+        self.assertIn("mine", self.run_cli("--endpoint=" + first, "get", "k").stdout)
         self.replace(own, "--join=" + first)
         self.assertNotIn("error", self.assert_notice("set k new", f"{other_id}, so this client has left cluster"))
         self.assertEqual(keys_of(other), [b"k"])
 
-    def test_the_call_that_finds_a_new_cluster_at_the_only_endpoint_is_served(self) -> None:
+    def test_an_empty_cluster_at_the_only_endpoint_gets_no_calls(self) -> None:
+        only = self.start_empty("n1", node.lasting_address())
+        self.open_script("--endpoint=" + only.address)
+        self.assert_done("set k v")
+        empty = self.replace(only)
+        mismatch = f"belongs to cluster {cluster_of(empty)}, but this client uses cluster"
+        self.assertIn("restart the client", self.assert_notice("get k -o plain --timeout=2s", mismatch))
+        for line in ("incr n", "count", "ask a m"):
+            self.assertIn(mismatch, self.command(line + " -o plain --timeout=2s"), line)
+        self.assertEqual(keys_of(empty), [])
+
+    def test_a_script_moves_to_the_recovery_of_its_cluster(self) -> None:
+        only = self.start_empty("n1", node.lasting_address())
+        self.open_script("--endpoint=" + only.address)
+        self.assert_done("set k mine")
+        address = only.address
+        only.stop()
+        subprocess.run([node.NODE, "recover", "--yes", only.data_dir], check=True, timeout=node.DEADLINE)
+        only.start(listen=address)
+        self.assertIn("mine", self.assert_notice("get k", "has left cluster"))
+
+    def test_the_call_that_finds_a_restored_cluster_at_the_only_endpoint_is_served(self) -> None:
         only = self.start_empty("n1", node.lasting_address())
         self.open_script("--endpoint=" + only.address)
         self.assert_done("set k v")
         for line, result in (("set k v", "version"), ("count", "keys"), ("ask a m", "NOT_FOUND")):
-            only = self.replace(only)
+            self.back_up(only)
+            old, only = only, self.replace(only)
+            self.restore(old, only.address)
             self.assertIn(result, self.assert_notice(line, "has left cluster"))
 
     def test_status_names_an_endpoint_of_another_cluster(self) -> None:

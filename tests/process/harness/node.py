@@ -45,7 +45,7 @@ LONGEST_POLL = 0.005 if os.environ.get("CASES") == "timed" else 0.1
 # A node promises to end within this time after SIGTERM or Ctrl-C.
 STOPS_WITHIN = 5.0
 # The cluster version, and the directory format, of a new cluster.
-NEWEST_VERSION = 15
+NEWEST_VERSION = 16
 
 LOG_LINES = 40
 
@@ -162,6 +162,11 @@ class Node:
             flags = (*(flag for flag in flags if not flag.startswith("--shards=")), "--shards=" + shards)
         command = [*tracer, program or NODE, "--name=" + self.name, "--listen=" + listen,
                    "--data-dir=" + self.data_dir, *flags]
+        creates_cluster = not os.path.exists(self.data_dir) and not any(flag.startswith("--join=") for flag in flags)
+        if creates_cluster and not program and not listen.startswith(("127.", "[::1]", "localhost")):
+            # Beyond loopback, a node creates no cluster by itself.
+            subprocess.run([NODE, "init", "--name=" + self.name, "--data-dir=" + self.data_dir], check=True,
+                           stdout=subprocess.DEVNULL, timeout=DEADLINE, env=clean_environment())
         if descriptors:
             # A preexec_fn would need a fork; see terminal.py.
             command = ["prlimit", "--nofile=%d" % descriptors, *command]

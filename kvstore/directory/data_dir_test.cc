@@ -558,7 +558,7 @@ TEST_F(DataDirTest, MissingRightsAreSaid) {
   fs::permissions(path_, fs::perms::owner_read | fs::perms::owner_exec);
   EXPECT_EQ(Open().status(), absl::PermissionDeniedError("cannot write " + path_ + "/NODE: Permission denied" + hint));
   fs::permissions(path_, fs::perms::none);
-  EXPECT_EQ(Open().status(), absl::PermissionDeniedError("cannot read " + path_ + ": Permission denied" + hint));
+  EXPECT_EQ(Open().status(), absl::PermissionDeniedError("cannot open " + path_ + ": Permission denied" + hint));
   fs::permissions(path_, fs::perms::owner_all);
 
   const std::string below = root_ + "/deep/n2";

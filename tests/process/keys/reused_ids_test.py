@@ -51,7 +51,8 @@ class ReusedIdsTest(node.NodeTest):
         batch = kv_pb2.BatchWriteRequest(writes=writes, not_atomic=True, request_id=request_id())
         codes = [outcome.code for outcome in self.kv.BatchWrite(batch, timeout=node.DEADLINE).outcomes]
         self.assertEqual(set(codes), {0, IN_USE.value[0]})
-        self.assertEqual(self.keys(), [b"first"] + [write["key"] for write, code in zip(writes, codes) if code == 0])
+        written = [write["key"] for write, code in zip(writes, codes, strict=True) if code == 0]
+        self.assertEqual(self.keys(), [b"first", *written])
 
     def test_a_lock_is_not_taken_with_the_answer_to_another_lease(self):
         grant = coordination_pb2_grpc.LeaseServiceStub(self.n1.channel).Grant

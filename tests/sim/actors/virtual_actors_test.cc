@@ -10,6 +10,7 @@
 #include "cluster/app/app_host.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/virtual_runtime.h"
+#include "gmock/gmock.h"
 #include "tests/sim/actors/probe_fixture.h"
 
 namespace troupe::sim {

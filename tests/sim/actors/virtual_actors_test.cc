@@ -351,6 +351,7 @@ TEST_F(TurnTest, AnotherCallUnderAKnownRequestIdIsRefusedBeforeItsHandlerRuns) {
     cluster_.BeginAsk("n1", copy, Seconds(5), ActorCluster::Into(replies[i]));
   }
   std::vector<std::string> results;
+  results.reserve(replies.size());
   for (const auto& reply : replies) results.push_back(Describe(cluster_.Await(reply)));
   const std::string refused = "REQUEST_ID_IN_USE NOT_DELIVERED";
   EXPECT_THAT(results, testing::ElementsAre("a", refused, refused));

@@ -23,7 +23,7 @@ PACKAGES = ("libgrpc libprotobuf libabseil glog rocksdb gtest gmock xxhash tomlp
 REPORTED_PACKAGES = ("libgrpc", "libprotobuf", "libabseil", "glog", "rocksdb")
 FOLDERS = "actor apps bench clients/cpp cluster durable kvstore proto server support tests tools".split()
 # These are the frozen examples of earlier releases, a benchmark of another actor library, and other systems' sources.
-LEFT_OUT = ("tests/compat/releases", "bench/peers", "actor/platform/macos.cc", "actor/platform/windows.cc")
+LEFT_OUT = ("bench/peers", "actor/platform/macos.cc", "actor/platform/windows.cc")
 NEEDS_MICROMAMBA = "it needs micromamba on the PATH, to get the libraries from conda-forge"
 
 WARNINGS = [

@@ -18,7 +18,6 @@ from checkout import base_commit, changed_since, git
 from clang_tidy import ClangTidy, translation_units
 
 EXEMPT_LIST = Path("tools/lint_exempt.txt")
-FROZEN_FIXTURES = Path("tests/compat/releases")
 # An SDK's check.sh checks its types, because that needs its dependencies. The rest of clients/ is tests.
 SDKS = Path("clients")
 # clang-tidy has only the headers of Linux. ./run long systems compiles these files.
@@ -28,7 +27,7 @@ FOR_OTHER_SYSTEMS = {Path("actor/platform/macos.cc"), Path("actor/platform/windo
 def is_source_directory(directory: Path) -> bool:
     hidden = directory.name.startswith(".") and directory.name != ".ci"
     third_party = directory.name == "node_modules" or os.path.exists(directory / "pyvenv.cfg")
-    return not hidden and not third_party and directory != FROZEN_FIXTURES
+    return not hidden and not third_party
 
 
 def files_to_lint() -> Iterator[Path]:

@@ -71,9 +71,9 @@ class LintTest(unittest.TestCase):
         for name in files:
             self.assertRegex(output, name + r":\d")
 
-    def test_old_files_and_fixtures_are_exempt_and_tests_need_no_types(self):
+    def test_old_files_are_exempt_and_tests_need_no_types(self):
         self.write({"old.h": BAD_CPP, "old.py": "import os\n", "new.cc": '#include "old.h"\n',
-                    "tests/compat/releases/a.cc": BAD_CPP, "a_test.py": "def untyped(a):\n    return a\n"})
+                    "a_test.py": "def untyped(a):\n    return a\n"})
         self.lint(0)
 
     def test_a_clean_result_is_cached_until_an_indirect_header_changes(self):

@@ -16,8 +16,8 @@ LANGUAGES = ("python", "typescript", "go", "dart")
 RELEASES = ("0.3", "0.4", "0.5", "0.6")
 # What the check of each SDK reads outside its own folder, as Git's patterns. Python's tests are in ./run test --all.
 CHECKED_IN_CI = {
-    "go": ["tests/compat/mocks/*.go", "bench/messaging"],
-    "typescript": ["tests/compat/mocks/*.ts", "clients/examples/orders/typescript"],
+    "go": ["bench/messaging"],
+    "typescript": ["clients/examples/orders/typescript"],
     "dart": ["clients/typescript/install_launcher.sh"],
 }
 SHARED_INPUTS = ["proto/*.proto", "third_party/*.proto", "clients/conformance/*.json", "tools/install_sdk.sh"]

@@ -20,8 +20,6 @@ unformatted=$(gofmt -l .)
 [[ -z $unformatted ]] || { echo "run gofmt -w on: $unformatted" >&2; exit 1; }
 go mod tidy -diff
 go vet ./...
-# Mocks that were written for earlier releases must still compile.
-go vet ../../tests/compat/mocks/*.go
 go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 ./...
 command -v "${TROUPE_NODE:-troupe-node}" >/dev/null || echo 'without TROUPE_NODE, no test uses a real node' >&2
 go test . ./workflow

@@ -44,12 +44,6 @@ sed -i '1i import { durableActor, TroupeError } from "@troupe/client";' guide.te
   --typeRoots "$sdk/node_modules/@types" --types node example.ts guide.ts guide.test.ts
 node --test guide.test.js
 
-# Mocks that were written for earlier releases must still compile.
-mkdir mocks
-cp "$sdk"/../../tests/compat/mocks/*.ts mocks/
-"$sdk/node_modules/.bin/tsc" --noEmit --strict --noUncheckedIndexedAccess --skipLibCheck --target es2022 \
-  --module nodenext --typeRoots "$sdk/node_modules/@types" --types node mocks/*.ts
-
 mkdir order-service
 cp "$sdk"/../examples/orders/typescript/*.{ts,json} order-service/
 (

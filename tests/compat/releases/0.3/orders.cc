@@ -1,7 +1,0 @@
-// An order is a saga over an event-sourced stock, a payment and a shipment. A projection adds up the sales.
-// docs/durable-actors.md shows how to run it.
-#include "apps/examples/orders.h"
-
-#include "troupe/node.h"
-
-int main(int argc, char** argv) { return troupe::NodeMain(argc, argv, orders::OrdersApp()); }

@@ -14,7 +14,7 @@ namespace troupe {
 
 inline constexpr char kCallErrorUrl[] = "type.googleapis.com/troupe.actor.v1.CallError";
 
-// These texts are frozen, because released nodes and SDKs send them.
+// These texts are frozen, because nodes and SDKs of release 0.7 send and read them.
 inline absl::string_view DeliverySuffix(actor::v1::CallError::Delivery delivery) {
   if (delivery == actor::v1::CallError::NOT_DELIVERED) return "; the message was not delivered";
   if (delivery == actor::v1::CallError::DELIVERED) return "; the message was delivered";

@@ -73,8 +73,7 @@ inline std::optional<absl::Duration> RetryHintOf(const absl::Status& status) {
 inline constexpr char kNotAppliedUrl[] = "type.googleapis.com/troupe.kv.v1.NotApplied";
 
 // For the error of an attempt that has had no effect and will have none. Adds NotApplied to the two codes that would
-// leave this open and to the refusal of a request ID that is in use, and leaves any other status as it is. Clients of
-// release 0.3 read the same promise into any other detail of an UNAVAILABLE, and into the words "nothing was done".
+// leave this open and to the refusal of a request ID that is in use, and leaves any other status as it is.
 inline absl::Status AsRefusal(absl::Status status) {
   if (absl::IsUnavailable(status) || absl::IsResourceExhausted(status) || absl::IsAlreadyExists(status)) {
     status.SetPayload(kNotAppliedUrl, absl::Cord());
@@ -85,7 +84,7 @@ inline absl::Status AsRefusal(absl::Status status) {
 inline bool IsNotApplied(const absl::Status& status) { return status.GetPayload(kNotAppliedUrl).has_value(); }
 
 // For quoting an error in another, whose outcome may differ: its text up to the promise that nothing was done. Those
-// words are frozen, because released nodes send them and released clients read them. No other code may look for them.
+// words are frozen, because nodes and clients of release 0.7 read them. No other code may look for them.
 inline absl::string_view CauseOfRefusal(const absl::Status& error) {
   return error.message().substr(0, error.message().rfind("; nothing was done"));
 }

@@ -26,11 +26,11 @@ declare -Ar uses=(
 # other room includes from it, and it includes from none. A file of the folder itself on which rooms stand has a place
 # under its own name. Tests may include from anywhere in their folder.
 # shellcheck disable=SC2034  # read by name, in rank_of_room
-readonly actor_rooms=(platform base mailbox timers executor message metrics cell system . patterns testing topology compat)
+readonly actor_rooms=(platform base mailbox timers executor message metrics cell system . patterns testing topology)
 # shellcheck disable=SC2034
-readonly cluster_rooms=(node_identity.h 'health,tls,streams,tracing' 'transport,swim,registry,bootstrap' remote membership . operators app 'pubsub,workers' compat)
+readonly cluster_rooms=(node_identity.h 'health,tls,streams,tracing' 'transport,swim,registry,bootstrap' remote membership . operators app 'pubsub,workers')
 # shellcheck disable=SC2034
-readonly kvstore_rooms=('keyspace,raft' directory storage split replica placement fitness store 'migration,recovery,service' 'admin,auth,leases,txn,watch' 'etcd,locks' compat)
+readonly kvstore_rooms=('keyspace,raft' directory storage split replica placement fitness store 'migration,recovery,service' 'admin,auth,leases,txn,watch' 'etcd,locks')
 # shellcheck disable=SC2034
 readonly durable_rooms=(actors messaging)
 # shellcheck disable=SC2034
@@ -42,7 +42,7 @@ reject() { reason+=${reason:+; }$1; }
 
 # Adds to `reason` why the file $1 may not include $2, if it may not.
 objection() {
-  local file=$1 included=$2 layer=${1%%/*} target=${2%%/*} old
+  local file=$1 included=$2 layer=${1%%/*} target=${2%%/*}
   case $included in
     ./*|../*) reject 'is relative: write the path from the root of the tree' ;;
     tests/mutants/*) [[ $file != *_test.cc ]] || return 0 ;;
@@ -53,9 +53,6 @@ objection() {
     reject "$layer/ may not use $target/"
   fi
   room_objection "$file" "$included"
-  for old in "$target/compat/$included" "include/compat/$included"; do
-    [[ ! -f $old || $file == tests/* || $file == apps/examples/* ]] || reject "is a path of an earlier release: $old names the current one"
-  done
   if [[ $file == clients/cpp/* ]]; then
     case $included in
       actor/base/mutex.h|actor/base/time.h|actor/executor/home_process.h|actor/message/future.h|clients/cpp/*|kvstore/keyspace/*) ;;
@@ -178,8 +175,7 @@ self_check() {
   # Each case: verdict, file, line of code.
   while IFS='|' read -r want file text; do
     rm -rf "${layers[@]}"
-    mkdir -p "$(dirname "$file")" actor/compat/actor
-    touch actor/compat/actor/old.h
+    mkdir -p "$(dirname "$file")"
     printf '#include <string>\n%s\n' "$text" >"$file"
     if check_tree >report; then case=clean; else case=bad; fi
     if [[ $case != "$want" ]]; then
@@ -198,10 +194,6 @@ bad|actor/base/a.h|#include "actor/cell/b.h"
 bad|actor/cell/a.cc|#include "actor/actor.h"
 bad|actor/system/a.cc|#include "actor/patterns/pool.h"
 bad|actor/nowhere/a.cc|#include "actor/base/time.h"
-clean|actor/compat/actor/a.h|#include "actor/testing/testkit.h"
-bad|actor/patterns/a.h|#include "actor/compat/actor/old.h"
-bad|kvstore/a.cc|#include "actor/old.h"
-clean|tests/compat/a.cc|#include "actor/old.h"
 clean|actor/a_test.cc|#include "gtest/gtest.h"
 bad|actor/a.cc|#include "cluster/cluster.h"
 bad|actor/a.cc|#include "troupe/kv/v1/kv.pb.h"
@@ -270,7 +262,7 @@ clean|clients/cpp/client.cc|#include "actor/base/mutex.h"
 clean|clients/cpp/client.cc|#include "actor/message/future.h"
 bad|clients/cpp/kv_api.h|#include "cluster/cluster.h"
 clean|clients/cpp/client.cc|#include "troupe/kv/v1/kv.grpc.pb.h"
-clean|apps/cli/commands/run_keys.cc|#include "kvstore/keyspace/limits.h"
+clean|apps/cli/commands/keys/run_keys.cc|#include "kvstore/keyspace/limits.h"
 clean|server/grpc/grpc_server.cc|#include <grpcpp/grpcpp.h>
 bad|server/node/node.h|#include <grpcpp/grpcpp.h>
 bad|server/node/node.cc|#include "tests/checkers.h"

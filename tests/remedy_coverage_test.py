@@ -36,7 +36,7 @@ def strings_with_commands(source):
 
 def printed_strings():
     paths = [path for layer in ("cluster", "kvstore", "durable", "server") for path in (ROOT / layer).rglob("*.[ch]*")]
-    for path in [*paths, ROOT / "apps/cli/commands/run_cluster.cc"]:
+    for path in [*paths, ROOT / "apps/cli/commands/cluster/run_cluster.cc"]:
         source = path.read_text()
         if not re.search("test|banner", path.name) and HAS_REMEDIES.search(source):
             yield from ((path.relative_to(ROOT), text) for text in strings_with_commands(source))

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "actor/base/mutex.h"
-#include "apps/cli/commands/command_guard.h"
+#include "apps/cli/commands/coordination/command_guard.h"
 #include "apps/cli/commands/signal_trap.h"
 #include "apps/cli/output/console.h"
 #include "apps/cli/output/screen.h"

@@ -21,7 +21,7 @@ inline constexpr int kMaxTopicConsumers = 1000;
 inline constexpr char kReservedTypeRemedy[] =
     " is a durable topic or a state pool, or runs a feed or a rate limit; use the service for those";
 
-// Whether a deleted actor of this type leaves its last number behind. See durable/actors/tombstones.h.
+// Whether a deleted actor of this type leaves its last number behind. See durable/actors/rows/tombstones.h.
 inline bool LeavesTombstone(std::string_view type) { return type == kTopicActorType || type == kStatePoolActorType; }
 
 inline bool IsReservedActorType(std::string_view type) {

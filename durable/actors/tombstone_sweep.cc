@@ -13,7 +13,7 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/reserved_types.h"
-#include "durable/actors/tombstones.h"
+#include "durable/actors/rows/tombstones.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"

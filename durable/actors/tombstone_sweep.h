@@ -1,4 +1,4 @@
-// Moves the tombstones of deleted topics and state pools into their tables (tombstones.h), whichever release left them.
+// Moves the tombstones of deleted topics and state pools into their tables (rows/tombstones.h).
 //
 // That takes up to about 12 minutes. Until then a listing skips them, up to 16 MiB for each request and shard.
 #ifndef TROUPE_DURABLE_ACTORS_TOMBSTONE_SWEEP_H_

@@ -9,8 +9,8 @@
 #include "cluster/remote/wire_format.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/actor_limits.h"
-#include "durable/actors/actor_rows.h"
 #include "durable/actors/json_messages.h"
+#include "durable/actors/rows/actor_rows.h"
 #include "durable/actors/schedule_forms.h"
 #include "durable/actors/turn_services.h"
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "durable/actors/actor_rows.h"
+#include "durable/actors/rows/actor_rows.h"
 
 namespace troupe::durable {
 namespace {

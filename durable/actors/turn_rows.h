@@ -15,7 +15,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "durable/actors/row_cache.h"
+#include "durable/actors/rows/row_cache.h"
 #include "durable/actors/turn_context.h"
 #include "troupe/internal/v1/actor_turns.pb.h"
 

@@ -7,7 +7,7 @@
 // actor's Activation looks for a receipt, and sends the call to a TypeHost, which runs it on an ActorInstance. The
 // Activation adds the effects to its CommitQueue, and replies when the shard has committed them.
 //
-// Read next: activation.h, actor_rows.h, shard_owner.h, type_host.h; for hosts in other processes, worker_host.h.
+// Read next: activation.h, rows/actor_rows.h, shard_owner.h, type_host.h; for workers, worker_host.h.
 #ifndef TROUPE_DURABLE_ACTORS_VIRTUAL_RUNTIME_H_
 #define TROUPE_DURABLE_ACTORS_VIRTUAL_RUNTIME_H_
 

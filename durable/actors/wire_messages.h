@@ -9,7 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cluster/app/messages.h"
-#include "durable/actors/actor_rows.h"
+#include "durable/actors/rows/actor_rows.h"
 #include "troupe/actor/v1/actor.pb.h"
 #include "troupe/internal/v1/actor_turns.pb.h"
 

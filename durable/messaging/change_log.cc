@@ -6,8 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/virtual_calls.h"
 #include "cluster/cluster.h"
-#include "durable/actors/actor_rows.h"
 #include "durable/actors/owner/owner_table.h"
+#include "durable/actors/rows/actor_rows.h"
 
 namespace troupe {
 namespace {

@@ -58,7 +58,7 @@ uint32_t VersionNeededByRow(uint32_t kind, std::string_view key, const std::stri
   switch (key.front()) {
     case 'd':
       return kDataRowsVersion;
-    case 'e':  // durable/actors/journal_rows.h has the value
+    case 'e':  // durable/actors/rows/journal_rows.h has the value
       return value.starts_with('\0') ? kSharedEventRowsVersion : kActorsVersion;
     case 'g':
       return kTombstonesVersion;

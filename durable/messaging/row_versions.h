@@ -1,11 +1,11 @@
-// Which cluster version the stored rows of durable actors, topics and state pools need. durable/actors/actor_rows.h has
-// their keys. This links no part of a node, because backups use it.
+// Which cluster version the stored rows of durable actors, topics and state pools need.
+// durable/actors/rows/actor_rows.h has their keys. This links no part of a node, because backups use it.
 //
 // The rows of topics and state pools hold:
 //
 //   troupe.topic  state      TopicInfo, with the consumers' cursors
 //                 journal    a StoredMessage for each message, and a DeleteTopicRequest for each deletion. Up to 50 of
-//                            one append share a row, `0x00 EventList` (durable/actors/journal_rows.h).
+//                            one append share a row, `0x00 EventList` (durable/actors/rows/journal_rows.h).
 //                 data rows  numbered from 0, each about 512 bytes of TopicInfo.Index
 //   troupe.state  state      StoredPool; without data rows, its `document` has the JSON
 //                 data rows  numbered by a PoolNode's ID times 2^24 plus an index: a bucket of an object as a PoolNode,

@@ -15,7 +15,7 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/durable_actor.h"
 #include "durable/actors/reserved_types.h"
-#include "durable/actors/row_cache.h"
+#include "durable/actors/rows/row_cache.h"
 #include "durable/actors/turn_rows.h"
 #include "durable/messaging/backing_messages.h"
 #include "durable/messaging/json_document.h"

@@ -1,6 +1,6 @@
 // The actor behind a durable topic. Its journal holds the messages, numbered as the topic numbers them, and its state
 // is a TopicInfo. A deleted topic keeps its position, so a name never has two messages with the same number.
-// Read next: topic_retention.h, topic_feeds.h, durable/actors/tombstones.h.
+// Read next: topic_retention.h, topic_feeds.h, durable/actors/rows/tombstones.h.
 #ifndef TROUPE_DURABLE_MESSAGING_TOPIC_ACTOR_H_
 #define TROUPE_DURABLE_MESSAGING_TOPIC_ACTOR_H_
 

@@ -12,7 +12,7 @@ namespace troupe {
 enum class SystemKind : uint8_t {
   kNone = 0,      // a user's key
   kAuth = 1,      // users, roles and tokens (kvstore/auth/auth_rows.h)
-  kActor = 2,     // durable actors (durable/actors/actor_rows.h)
+  kActor = 2,     // durable actors (durable/actors/rows/actor_rows.h)
   kActorDue = 3,  // when each of them has work to do
   kEtcd = 4,      // the keyspaces of etcd's API (kvstore/etcd/model/rows.h)
   // Transient kinds have a meaning only in their own cluster. They sort last, and backups leave them out.

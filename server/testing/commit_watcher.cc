@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "durable/actors/actor_rows.h"
+#include "durable/actors/rows/actor_rows.h"
 #include "durable/actors/virtual_runtime.h"
 
 namespace troupe::sim {

@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "durable/actors/owner/expiry_sweeper.h"
-#include "durable/actors/tombstones.h"
+#include "durable/actors/rows/tombstones.h"
 #include "durable/messaging/row_versions.h"
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/cluster_version.h"

@@ -9,7 +9,7 @@
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/workers/worker_pools.h"
 #include "durable/actors/reserved_types.h"
-#include "durable/actors/row_cache.h"
+#include "durable/actors/rows/row_cache.h"
 #include "durable/actors/type_stats.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/durable_topics.h"

@@ -16,7 +16,7 @@ constexpr size_t kActorFileBytes = 4 << 20;
 // Keeps the manifest within its size limit. kvstore/admin/backup_limit.h has the resulting total.
 constexpr size_t kMaxActorFiles = 35'000;
 
-// durable/actors/actor_rows.h has the keys.
+// durable/actors/rows/actor_rows.h has the keys.
 ActorRestoreStage StageOf(const BackupApi::SystemRow& row) {
   if (row.kind == static_cast<uint32_t>(SystemKind::kEtcd)) return ActorRestoreStage::kKeyspaces;
   if (row.kind == static_cast<uint32_t>(SystemKind::kActorDue)) return ActorRestoreStage::kDue;

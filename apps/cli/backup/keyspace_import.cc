@@ -1,7 +1,7 @@
 #include "apps/cli/backup/keyspace_import.h"
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/commands/run_keyspace.h"
+#include "apps/cli/commands/keys/run_keyspace.h"
 #include "clients/cpp/internal/calls/keyspace_calls.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "apps/cli/backup/backup_system_rows.h"
-#include "apps/cli/commands/run_keyspace.h"
+#include "apps/cli/commands/keys/run_keyspace.h"
 #include "clients/cpp/internal/calls/keyspace_calls.h"
 #include "kvstore/etcd/model/limits.h"
 #include "kvstore/keyspace/cluster_version.h"

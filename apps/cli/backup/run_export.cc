@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/backup/backup_leased_keys.h"
 #include "apps/cli/commands/command_call.h"
-#include "apps/cli/commands/run_keys.h"
+#include "apps/cli/commands/keys/run_keys.h"
 #include "apps/cli/output/progress_line.h"
 #include "clients/cpp/internal/calls/keyspace_calls.h"
 #include "kvstore/keyspace/limits.h"

@@ -22,7 +22,7 @@
 #include "durable/actors/activation/outbox.h"
 #include "durable/actors/activation/turn_runner.h"
 #include "durable/actors/activation/waiting_calls.h"
-#include "durable/actors/loaded_actor.h"
+#include "durable/actors/rows/loaded_actor.h"
 
 namespace troupe::durable {
 

@@ -10,10 +10,10 @@
 
 #include "actor/base/random.h"
 #include "cluster/app/call_error.h"
-#include "durable/actors/journal_rows.h"
 #include "durable/actors/lru_table.h"
 #include "durable/actors/owner/activation_table.h"
 #include "durable/actors/owner/due_window.h"
+#include "durable/actors/rows/journal_rows.h"
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/slots.h"
 

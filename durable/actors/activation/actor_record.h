@@ -13,7 +13,7 @@
 #include "absl/status/status.h"
 #include "durable/actors/activation/commit_queue.h"
 #include "durable/actors/activation/owner_settings.h"
-#include "durable/actors/actor_rows.h"
+#include "durable/actors/rows/actor_rows.h"
 #include "durable/actors/type_stats.h"
 
 namespace troupe::durable {

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "durable/actors/actor_rows.h"
+#include "durable/actors/rows/actor_rows.h"
 
 namespace troupe::durable {
 

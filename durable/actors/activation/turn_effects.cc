@@ -9,7 +9,7 @@
 #include "durable/actors/activation/deletion.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/activation/reminders.h"
-#include "durable/actors/journal_rows.h"
+#include "durable/actors/rows/journal_rows.h"
 #include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {

@@ -13,7 +13,7 @@
 #include "actor/message/task.h"
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/hosts/worker_turns.h"
-#include "durable/actors/loaded_actor.h"
+#include "durable/actors/rows/loaded_actor.h"
 #include "durable/actors/virtual_runtime.h"
 #include "kvstore/service/read_memory.h"
 #include "kvstore/service/router.h"

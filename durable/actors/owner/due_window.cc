@@ -3,7 +3,7 @@
 #include <iterator>
 #include <utility>
 
-#include "durable/actors/actor_rows.h"
+#include "durable/actors/rows/actor_rows.h"
 
 namespace troupe::durable {
 

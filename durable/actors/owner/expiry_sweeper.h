@@ -8,8 +8,8 @@
 
 #include "absl/status/status.h"
 #include "actor/actor.h"
-#include "durable/actors/actor_rows.h"
 #include "durable/actors/owner/owner_table.h"
+#include "durable/actors/rows/actor_rows.h"
 #include "kvstore/keyspace/record.h"
 
 namespace troupe::durable {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "durable/actors/actor_rows.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/owner/census_taker.h"
 #include "durable/actors/owner/shard_owner.h"
+#include "durable/actors/rows/actor_rows.h"
 #include "kvstore/keyspace/split_error.h"
 #include "kvstore/service/router.h"
 

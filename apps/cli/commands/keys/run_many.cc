@@ -1,0 +1,142 @@
+// Commands about many keys at once.
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/keys/run_keys.h"
+#include "apps/cli/output/progress_line.h"
+#include "kvstore/keyspace/validation.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+KvApi::ScanQuery QueryOf(CommandCall call, bool keys_only) {
+  KvApi::ScanQuery query{.prefix = {}, .after = {}, .keys_only = keys_only};
+  query.range = RangeOfFlags(call);
+  query.snapshot = call.invocation.Has("--snapshot");
+  if (!call.invocation.arguments.empty()) query.prefix = call.invocation.arguments[0].text;
+  return query;
+}
+
+}  // namespace
+
+static ExitCode RunCount(CommandCall call) {
+  ProgressLine progress(call.print.console(), "counted");
+  const absl::Status status = call.api.Scan(
+      QueryOf(call, /*keys_only=*/true),
+      [&](const KvApi::KeyValue&) {
+        progress.Add(1);
+        return !call.print.interrupted();
+      },
+      call.invocation.settings.timeout);
+  if (call.print.interrupted()) return call.print.Interrupted();
+  if (!status.ok()) return call.print.Failed(status, Printer::Effect::kReads);
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(JsonObject().Number("keys", progress.keys()).ToString());
+  } else {
+    call.print.Line(call.print.format() == Format::kTable ? Grouped(progress.keys()) : absl::StrCat(progress.keys()));
+  }
+  return ExitCode::kDone;
+}
+
+Command DefineCount() {
+  return {.name = "count",
+          .run = RunCount,
+          .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
+          .flags = {kWatchFlag},
+          .summary = "count the keys that start with PREFIX",
+          .details = "The count is exact and scans every matching key. For a quick estimate, use status.",
+          .examples = "count\ncount user:"};
+}
+
+static ExitCode RunScan(CommandCall call) {
+  const bool keys_only = call.invocation.Has("--keys-only");
+  const absl::Status status = call.api.Scan(
+      QueryOf(call, keys_only),
+      [&](const KvApi::KeyValue& entry) {
+        const std::string key = Escaped(entry.key);
+        if (call.print.format() == Format::kJson) {
+          call.print.Line(EntryJson(entry, !keys_only));
+        } else if (keys_only) {
+          call.print.Line(key);
+        } else if (call.print.format() == Format::kTable) {
+          call.print.Line(absl::StrCat(key, "  ", Quoted(entry.value, kMaxShownValueBytes)));
+        } else {
+          call.print.Line(absl::StrCat(key, "\t", Escaped(entry.value), "\t", entry.version));
+        }
+        return !call.print.interrupted();
+      },
+      call.invocation.settings.timeout);
+  if (call.print.interrupted()) return call.print.Interrupted();
+  return status.ok() ? ExitCode::kDone : call.print.Failed(status, Printer::Effect::kReads);
+}
+
+Command DefineScan() {
+  return {.name = "scan",
+          .run = RunScan,
+          .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
+          .flags = {kFromFlag, kToFlag, kReverseFlag, {"--keys-only", "", "omit the values"}, kSnapshotFlag},
+          .summary = "stream all keys that start with PREFIX",
+          .details =
+              "Like list --limit=0, but faster for many keys. Without --snapshot, each shard is read at its\n"
+              "own point in time, provided that the scan takes under a minute and the shard keeps its leader.\n"
+              "With it, the scan cannot resume, so it fails if a node that serves it stops.\n"
+              "--from, --to, --reverse and --snapshot need cluster version 11.",
+          .examples = "scan\nscan user: --keys-only\nscan --from=a --to=n --snapshot"};
+}
+
+static ExitCode RunMset(CommandCall call) {
+  const std::vector<Word>& words = call.invocation.arguments;
+  if (words.size() % 2 != 0) {
+    return call.print.Error(absl::StrCat("mset: ", Quoted(words.back().text, kMaxShownValueBytes), " has no value"),
+                            ExitCode::kUsage);
+  }
+  std::vector<KvApi::Write> writes;
+  for (size_t i = 0; i < words.size(); i += 2) {
+    auto [value, code] = ValueOf(call, words[i + 1]);
+    if (code != ExitCode::kDone) return code;
+    const absl::Status valid = ValidateWrite(words[i].text, value);
+    if (!valid.ok()) return call.print.Failed(valid, Printer::Effect::kWrites);
+    writes.push_back({words[i].text, std::move(value)});
+  }
+  const size_t count = writes.size();
+  const absl::Duration timeout = call.invocation.settings.timeout;
+  ExitCode code = ExitCode::kDone;
+  if (call.invocation.Has("--together")) {
+    const auto written = call.api.WriteTogether(std::move(writes), timeout).Wait();
+    if (!written.ok()) return call.print.Failed(written.status(), Printer::Effect::kWrites);
+  } else {
+    const auto ends = call.api.WriteEach(std::move(writes), timeout).Wait();
+    if (!ends.ok()) return call.print.Failed(ends.status(), Printer::Effect::kWrites);
+    for (size_t i = 0; i < count; ++i) {
+      if (!ends->at(i).ok()) {
+        code = call.print.Failed(ends->at(i).status(), Printer::Effect::kWrites, words[2 * i].text);
+      }
+    }
+  }
+  if (code != ExitCode::kDone) return code;
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(JsonObject().Number("written", count).ToString());
+  } else {
+    call.print.Ok(absl::StrCat(Counted(count, "key", "keys"), " written"));
+  }
+  return ExitCode::kDone;
+}
+
+Command DefineMset() {
+  return {.name = "mset",
+          .run = RunMset,
+          .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey},
+                        {.name = "VALUE", .kind = Argument::Kind::kValue, .repeated = true}},
+          .flags = {{"--together", "", "write all keys or none"}},
+          .summary = "write several keys, given as KEY VALUE pairs",
+          .details =
+              "Without --together, each key is written independently, and the keys that fail are reported.\n"
+              "With it, and below cluster version 11, all keys must have the same {tag}.",
+          .examples = "mset a 1 b 2\nmset cart:7:total 12 cart:7:items 3 --together",
+          .words_per_key = 2};
+}
+
+}  // namespace troupe

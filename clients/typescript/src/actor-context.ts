@@ -134,7 +134,7 @@ export interface DurableContext<State, Names extends string = string> extends Ac
 
 /** What the handlers of `durableActor` get. It is a type of its own so that mocks of DurableContext stay complete. */
 export interface JobContext<State, Names extends string = string> extends DurableContext<State, Names> {
-  /** 1 plus the message's failures that count towards the retry policy. It may be 0 before cluster version 12. */
+  /** 1 plus the message's failures that count towards the retry policy. */
   readonly attempt: number;
   /**
    * Makes the turn's commit remove the actor's state, reminders and dead letters, also those that the turn sets. Its

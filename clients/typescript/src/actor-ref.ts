@@ -2,7 +2,6 @@ import type { DescMessage } from "@bufbuild/protobuf";
 
 import { type ActorStatus, getStatus, waitIdle } from "./actor-status.js";
 import type { Caller, CallOptions } from "./caller.js";
-import { sinceVersion } from "./cluster-version.js";
 import { type DeadLetterInfo, listDeadLetters, replayDeadLetters } from "./dead-letters.js";
 import { ActorService, type CallSchema } from "./gen/troupe/actor/v1/actor_pb.js";
 import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
@@ -15,7 +14,7 @@ export interface ActorCallOptions extends CallOptions {
   idempotencyKey?: string;
 }
 
-/** The option that sets Call.read_only. It is not public, because release 0.3 ignores the field. */
+/** The option that sets Call.read_only. It is not public, because only the context of a turn knows when it applies. */
 export const READ_ONLY = Symbol("read only");
 
 /** An ActorRef whose methods, arguments and replies are those of an actor type. */
@@ -41,8 +40,6 @@ export interface ManagedActorRef<Api extends ActorApi>
   /** Waits until the actor has no work left, or throws DEADLINE_EXCEEDED at the timeout, which may be Infinity. */
   waitIdle(options?: CallOptions): Promise<ActorStatus<Api["state"]>>;
 }
-
-const DELETION_VERSION = 11;
 
 /** Calls one actor with JSON. A call to a durable actor takes effect once, and any other at most once. */
 export class ActorRef {
@@ -81,10 +78,8 @@ export class ActorRef {
   /** Removes its state, inbox, reminders and dead letters, and cancels a running handler. False if it had none. */
   async delete(options: CallOptions = {}): Promise<boolean> {
     const { caller, name: actor } = this;
-    const { deleted } = await sinceVersion(caller, DELETION_VERSION, "deleting an actor", options, () =>
-      caller.write(VirtualActorService.method.deleteActor, (requestId) => ({ actor, requestId }), options),
-    );
-    return deleted;
+    const { deleteActor } = VirtualActorService.method;
+    return (await caller.write(deleteActor, (requestId) => ({ actor, requestId }), options)).deleted;
   }
 
   /** Yields the oldest first. The timeout applies to each page. */

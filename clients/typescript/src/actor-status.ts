@@ -1,5 +1,4 @@
 import type { Caller, CallOptions } from "./caller.js";
-import { JOBS_VERSION, sinceVersion } from "./cluster-version.js";
 import { type DeadLetterInfo, deadLetterOf } from "./dead-letters.js";
 import { hasCode, TroupeError } from "./errors.js";
 import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
@@ -43,9 +42,8 @@ export async function getStatus(
   afterVersion?: bigint,
 ): Promise<ActorStatus> {
   const policy = { kind: "read", holdMs: waitMs } as const;
-  const status = await sinceVersion(caller, JOBS_VERSION, "an actor's status", options, () =>
-    caller.call(VirtualActorService.method.getActorStatus, { actor, waitMs, afterVersion }, options, policy),
-  );
+  const request = { actor, waitMs, afterVersion };
+  const status = await caller.call(VirtualActorService.method.getActorStatus, request, options, policy);
   const { exists, version, state, idle, running, queued, attempt, lastError, deadLetterCount } = status;
   return {
     exists,

@@ -1,7 +1,6 @@
 import type { ActorType } from "./actor-type.js";
 import type { Appender } from "./appender.js";
 import type { Caller, CallOptions } from "./caller.js";
-import { FLOW_VERSION, JOBS_VERSION, requireVersion, sinceVersion } from "./cluster-version.js";
 import { hasCode, messageOf, UnknownOutcomeError } from "./errors.js";
 import { DurableTopicService, type TopicInfo as WireInfo } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
 import { nameOfType } from "./typed-calls.js";
@@ -52,8 +51,8 @@ export interface Fetched {
   next: bigint;
   /** The number of messages that retention had deleted before they could be fetched. */
   skipped: bigint;
-  /** The cursor of `consumer`, or 0n if it has none. Nodes of release 0.3 do not say. */
-  cursor?: bigint;
+  /** The cursor of `consumer`, or 0n if it has none. */
+  cursor: bigint;
 }
 
 /** The oldest messages are deleted at each of these limits, whether they were consumed or not. */
@@ -86,7 +85,7 @@ export interface TopicInfo {
   /** 0 for no limit. */
   maxAgeMs: number;
   maxBytes: bigint;
-  /** The size of the kept messages. Absent while it is not known, as on release 0.3. */
+  /** The size of the kept messages. Absent while it is not known. */
   bytes?: bigint;
   /** The oldest message that is kept, and the newest. */
   first: bigint;
@@ -102,7 +101,6 @@ interface Conditions {
 
 const rpc = DurableTopicService.method;
 const CONSUME_WAIT_MS = 20_000;
-const RETENTION_VERSION = 11;
 
 function encodeRetention(retention: Retention) {
   const limit = (name: keyof Retention) => (retention[name] === undefined ? undefined : uint64(name, retention[name]));
@@ -135,17 +133,13 @@ export class DurableTopic {
   /** Returns false, and changes nothing, if the topic exists. */
   async create(options: CallOptions & Retention = {}): Promise<boolean> {
     const request = { topic: this.name, ...encodeRetention(options) };
-    if (request.maxAgeMs || request.maxBytes) {
-      options = await requireVersion(this.caller, RETENTION_VERSION, "retention by age or bytes", options);
-    }
     return (await this.caller.write(rpc.createTopic, (requestId) => ({ ...request, requestId }), options)).created;
   }
 
   /** Changes the limits that are given, and deletes the messages beyond them. */
   async update(options: CallOptions & Retention): Promise<TopicInfo> {
     const request = { topic: this.name, ...encodeRetention(options) };
-    const remaining = await requireVersion(this.caller, RETENTION_VERSION, "updating a topic", options);
-    return infoOf(await this.caller.write(rpc.updateTopic, (requestId) => ({ ...request, requestId }), remaining));
+    return infoOf(await this.caller.write(rpc.updateTopic, (requestId) => ({ ...request, requestId }), options));
   }
 
   /** Returns whether the topic existed. */
@@ -170,8 +164,7 @@ export class DurableTopic {
       const traceparent = this.caller.traceparentOf(options);
       return this.appender.append(this.name, request.messages, { signal, timeoutMs, traceparent });
     }
-    const append = () => this.caller.call(rpc.appendOnce, { ...request, idempotencyKey }, options, { kind: "write" });
-    return (await sinceVersion(this.caller, JOBS_VERSION, "an append's idempotencyKey", options, append)).sequence;
+    return (await this.caller.call(rpc.appendOnce, { ...request, idempotencyKey }, options, { kind: "write" })).sequence;
   }
 
   /** Reads a page of messages, and waits up to `waitMs` if there are none. It moves no cursor. */
@@ -194,7 +187,7 @@ export class DurableTopic {
       options.onGap ?? ((skipped) => this.log(consumer, `has missed ${skipped} messages, which retention has deleted`));
     let cursor: bigint | undefined;
     // The first fetch does not wait, because it could not tell a rewind without knowing the cursor.
-    for (let waitMs = 0, committed = 0n; !signal?.aborted; waitMs = CONSUME_WAIT_MS) {
+    for (let waitMs = 0; !signal?.aborted; waitMs = CONSUME_WAIT_MS) {
       const request = { ...options, consumer, ifCursor: cursor, waitMs, timeoutMs: Infinity };
       const fetched = await this.fetchAtCursor(request).catch((error: unknown) => {
         if (!signal?.aborted) throw error;
@@ -202,9 +195,8 @@ export class DurableTopic {
       if (!fetched) return;
       const { page, rewinds } = fetched;
       cursor = page.cursor;
-      committed = cursor ?? committed;
       if (page.skipped > 0n) onGap(page.skipped);
-      let next = committed;
+      let next = page.cursor;
       let finished = false;
       try {
         for (const message of page.messages) {
@@ -215,8 +207,7 @@ export class DurableTopic {
         [next, finished] = [page.next, true];
       } finally {
         const seen = { ifCursor: page.cursor, ifRewinds: rewinds };
-        if (next !== committed) cursor = await this.save(consumer, next, seen, () => finished && !signal?.aborted);
-        committed = next;
+        if (next !== page.cursor) cursor = await this.save(consumer, next, seen, () => finished && !signal?.aborted);
       }
     }
   }
@@ -227,8 +218,7 @@ export class DurableTopic {
    */
   async feed(consumer: string, options: FeedOptions): Promise<boolean> {
     const request = { topic: this.name, consumer, actorType: nameOfType(options.to), method: options.method };
-    const create = () => this.caller.call(rpc.createFeed, request, options, { kind: "write" });
-    return (await sinceVersion(this.caller, FLOW_VERSION, "a feed", options, create)).created;
+    return (await this.caller.call(rpc.createFeed, request, options, { kind: "write" })).created;
   }
 
   private log(consumer: string, event: string): void {
@@ -263,14 +253,14 @@ export class DurableTopic {
       { ...options, timeoutMs: this.caller.timeoutOf(options) + waitMs },
       { kind: "read", holdMs: waitMs },
     );
-    const { next, skipped, cursor, rewinds } = response;
+    const { next, skipped, cursor = 0n, rewinds } = response;
     const messages = response.messages.map(({ sequence, timeMs, subject, data }) => ({
       sequence,
       timeMs: Number(timeMs),
       subject,
       data,
     }));
-    return { page: { messages, next, skipped, ...(cursor !== undefined && { cursor }) }, rewinds };
+    return { page: { messages, next, skipped, cursor }, rewinds };
   }
 
   private commitCursor(consumer: string, next: bigint, options: CommitOptions & Conditions) {

@@ -1,7 +1,6 @@
 import type { ActorType } from "./actor-type.js";
 import type { Caller, CallOptions } from "./caller.js";
 import type { Client } from "./client.js";
-import { JOBS_VERSION, requireVersion } from "./cluster-version.js";
 import { declare } from "./declaration.js";
 import { TroupeError } from "./errors.js";
 import {
@@ -36,11 +35,9 @@ interface Hosted extends Instance {
 /** One stream to a node. Instances end with it. */
 interface Session {
   link: Link<typeof HostRequestSchema, typeof HostResponseSchema>;
-  acceptsPartialResults: boolean;
-  host: Host;
   instances: Map<bigint, Hosted>;
   /** Its invocations that run or wait. */
-  unfinished: number;
+  unfinished: Set<Run>;
   /** What the node knows of the invocations of other streams: their number, and the run of each message. */
   leftover: number;
   leftoverMessages: Map<string, Run | undefined>;
@@ -54,8 +51,7 @@ const QUEUE_CHECK_INTERVAL_MS = 250;
 /** Runs invocations. A handler counts against the concurrency until it returns, even if it was abandoned. */
 class Dispatcher {
   private readonly running = new Set<Run>();
-  // A node of release 0.3 ignores the concurrency, and sends up to 16,384 invocations. Two streams may also send for
-  // the same place.
+  // A node keeps to the concurrency, but two streams may send an invocation for the same place.
   private readonly waiting = new Map<Run, () => void>();
   private checking = false;
   private readonly sessions = new Map<Session["link"], Session>();
@@ -63,7 +59,7 @@ class Dispatcher {
   constructor(
     private readonly types: readonly ActorType[],
     private readonly concurrency: number,
-    private readonly host: Omit<Host, "acceptsRequests" | "acceptsJobOptions">,
+    private readonly host: Host,
     private readonly hooks: PassivationHooks,
     private readonly onError: (error: unknown) => void,
   ) {}
@@ -80,12 +76,10 @@ class Dispatcher {
   }
 
   receive(link: Session["link"], response: HostResponse): void {
-    const { opened, acceptsPartialResults, acceptsRequests, acceptsJobOptions, passivated, invocations } = response;
-    if (opened) this.open(link, acceptsPartialResults);
+    const { opened, passivated, invocations } = response;
+    if (opened) this.open(link);
     const session = this.sessions.get(link);
     if (!session) return;
-    session.host.acceptsRequests ||= acceptsRequests;
-    session.host.acceptsJobOptions ||= acceptsJobOptions;
     for (const number of passivated) this.passivate(session, number);
     for (const invocation of invocations) this.invoke(session, invocation);
     this.reportLeftover();
@@ -98,14 +92,13 @@ class Dispatcher {
     link.send({ drain: true });
   }
 
-  private open(link: Session["link"], acceptsPartialResults: boolean): void {
+  private open(link: Session["link"]): void {
     const instances: Session["instances"] = new Map();
     const { leftover = 0, leftoverMessages = [] } = link.firstRequest;
     // Some may have ended while the stream was being opened.
     const runs = this.runsByMessage();
     const known = { leftover, leftoverMessages: new Map(leftoverMessages.map((id) => [id, runs.get(id)])) };
-    const host = { ...this.host, acceptsRequests: false, acceptsJobOptions: false };
-    this.sessions.set(link, { link, acceptsPartialResults, host, instances, unfinished: 0, ...known, draining: false });
+    this.sessions.set(link, { link, instances, unfinished: new Set(), ...known, draining: false });
     onAbort(link.signal, () => {
       this.sessions.delete(link);
       const reason = new TroupeError("CANCELLED", "the actor was abandoned, because the host's stream has ended");
@@ -146,14 +139,14 @@ class Dispatcher {
     const instance: Hosted = instances.get(invocation.instance) ?? { type, actor, controller: new AbortController() };
     instances.set(invocation.instance, instance);
 
-    const run = (instance.run = new Run(type, instance, invocation, session.host));
-    session.unfinished++;
+    const run = (instance.run = new Run(type, instance, invocation, this.host));
+    session.unfinished.add(run);
     const send = (result: Result) => link.send({ results: [result] });
     const start = () => {
       this.waiting.delete(run);
       this.running.add(run);
       run
-        .run(session.acceptsPartialResults ? send : undefined)
+        .run(send)
         .finally(() => {
           instance.run = undefined;
           if (instance.controller.signal.aborted) this.hooks.start(type, actor, instance);
@@ -170,7 +163,7 @@ class Dispatcher {
 
   private finish(session: Session, run: Run): void {
     this.running.delete(run);
-    session.unfinished--;
+    session.unfinished.delete(run);
     this.reportLeftover();
     if (this.running.size < this.concurrency) this.startNext();
   }
@@ -192,7 +185,7 @@ class Dispatcher {
 
   private reportLeftover(): void {
     for (const session of this.sessions.values()) {
-      const leftover = this.unfinished - session.unfinished;
+      const leftover = this.unfinished - session.unfinished.size;
       const endedMessages = this.takeEnded(session.leftoverMessages);
       if (endedMessages.length === 0 && (session.draining || leftover === session.leftover)) continue;
       session.leftover = leftover;
@@ -205,7 +198,7 @@ class Dispatcher {
     for (const session of this.sessions.values()) {
       if (session === besides || session.draining) continue;
       const known = session.leftoverMessages;
-      const news = [...this.runsByMessage()].filter(([id, run]) => run.host !== session.host && !known.has(id));
+      const news = [...this.runsByMessage()].filter(([id, run]) => !session.unfinished.has(run) && !known.has(id));
       for (const [id, run] of news) known.set(id, run);
       if (news.length > 0) session.link.send({ leftoverMessages: news.map(([id]) => id) });
     }
@@ -230,9 +223,6 @@ export async function host(
 ): Promise<Service> {
   const concurrency = inRange("concurrency", options.concurrency, 1, MAX_CONCURRENCY) ?? DEFAULT_CONCURRENCY;
   const open = { types: types.map(declare), client: options.client ?? caller.settings.name, concurrency };
-  if (types.some(({ inboxCapacity }) => inboxCapacity)) {
-    options = await requireVersion(caller, JOBS_VERSION, "inboxCapacity", options);
-  }
   const { log, onError } = caller.settings;
   const clientFor: Host["clientFor"] = (traceparent, chain) => clientOf(caller.withTrace(traceparent, chain));
   const hooks = new PassivationHooks({ clientFor, log });

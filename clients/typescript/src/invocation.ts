@@ -1,7 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
-import { JOBS_VERSION, needsVersion } from "./cluster-version.js";
 import { checkingResult, handlerFailure, IncompatibleStateError, invalid, onlyRetriesLater } from "./errors.js";
 import { TroupeError } from "./errors.js";
 import {
@@ -12,7 +11,7 @@ import {
 } from "./gen/troupe/actor/v1/host_pb.js";
 import { fromJson, toJson } from "./json.js";
 import { after } from "./time.js";
-import { checkAccepted, type Host, Turn } from "./turn.js";
+import { type Host, Turn } from "./turn.js";
 import { encode } from "./wire.js";
 
 type TurnResult = MessageInitShape<typeof InvocationResult_TurnSchema>;
@@ -92,7 +91,7 @@ export class Run {
     private readonly type: ActorType,
     private readonly instance: Instance,
     private readonly invocation: Invocation,
-    readonly host: Host,
+    private readonly host: Host,
   ) {}
 
   /** Starts no further handler. */
@@ -115,7 +114,7 @@ export class Run {
    * Runs the first turns. Whatever a handler throws becomes the result of its turn. `sendEarly` gets the results that
    * would otherwise wait for a slow turn.
    */
-  async run(sendEarly?: (result: Result) => void): Promise<Result> {
+  async run(sendEarly: (result: Result) => void): Promise<Result> {
     const { type, instance, invocation } = this;
     const { id } = invocation;
     if (this.abandoned) return { id, turns: [handlerFailure(this.abandoned)] };
@@ -131,9 +130,9 @@ export class Run {
     const timeUp = () => {
       this.lastStart = 0;
       // Even without a finished turn, or after being abandoned, this tells the node which one is running.
-      sendEarly?.({ id, turns: turns.splice(0), more: true });
+      sendEarly({ id, turns: turns.splice(0), more: true });
     };
-    const cancelTimer = sendEarly && invocation.turns.length > 1 ? after(ENOUGH_MS, timeUp) : undefined;
+    const cancelTimer = invocation.turns.length > 1 ? after(ENOUGH_MS, timeUp) : undefined;
     for (const message of invocation.turns) {
       try {
         if (type.onActivate && !instance.active) await this.activate(message);
@@ -202,14 +201,8 @@ export class Run {
   /** Runs the handler, and gives the results that any actor may have. */
   private async runHandler({ method }: Invocation_Turn, turn: Turn) {
     const replyJson = await turn.run();
-    const { tells, sends, passivates, deletesActor } = turn;
+    const { tells, passivates, deletesActor } = turn;
     if (tells.length > 0 || deletesActor) checkingResult(() => checkMayHaveEffects(this.type, method));
-    if (passivates || tells.length > 0 || sends.some((send) => send.replyMethod)) {
-      checkAccepted(this.host, "a turn with request, tell or passivate");
-    }
-    if (!this.host.acceptsJobOptions && (deletesActor || sends.some((send) => send.timeoutMs))) {
-      needsVersion(JOBS_VERSION, "a turn with deleteActor or a request's timeoutMs", "UNIMPLEMENTED");
-    }
     return { replyJson, tells, passivate: passivates };
   }
 

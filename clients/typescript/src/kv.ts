@@ -1,9 +1,8 @@
-import { create, equals } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 
 import { batchGet, type BatchGetResult, batchWrite, type BatchWrite, type BatchWriteResult } from "./batches.js";
 import { deletePrefix, type DeletePrefixOptions } from "./batches.js";
 import type { Caller, CallOptions } from "./caller.js";
-import { nodeTooOld } from "./cluster-version.js";
 import { type Condition, encodeCondition, encodeKeys, type Entry, entryOf } from "./entry.js";
 import { hasCode, TroupeError } from "./errors.js";
 import { type KeyRange, KeyRangeSchema, KvService } from "./gen/troupe/kv/v1/kv_pb.js";
@@ -42,14 +41,10 @@ export interface ScanOptions extends ListOptions {
 const rpc = KvService.method;
 const PAGE_SIZE = 1000;
 
-/** Gives undefined if it would change nothing, because older clusters refuse any range. */
+/** Gives undefined if it would change nothing. */
 function encodeRange({ from = "", to = "", reverse = false }: ListOptions): KeyRange | undefined {
   const range = create(KeyRangeSchema, { fromKey: bytes("from", from), toKey: bytes("to", to), reverse });
   return range.fromKey.length > 0 || range.toKey.length > 0 || reverse ? range : undefined;
-}
-
-function checkRange(asked?: KeyRange, echoed?: KeyRange): void {
-  if (asked && !(echoed && equals(KeyRangeSchema, asked, echoed))) nodeTooOld("key ranges and reverse order");
 }
 
 /** Keys and values. Reads are linearizable, and a write takes effect once however often it is retried. */
@@ -71,8 +66,7 @@ export class Kv {
   async getMany(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Entry | undefined)[]> {
     const request = { keys: encodeKeys(keys), atomic: true };
     if (request.keys.length === 0) return [];
-    const { results, atomic } = await this.caller.call(rpc.batchGet, request, options);
-    if (!atomic) nodeTooOld("atomic reads");
+    const { results } = await this.caller.call(rpc.batchGet, request, options);
     return request.keys.map((key, i) => (results[i]?.exists ? entryOf(key, results[i]) : undefined));
   }
 
@@ -126,7 +120,6 @@ export class Kv {
     const range = encodeRange(options);
     const request = { prefix: bytes("prefix", prefix), range, keysOnly: options.keysOnly, pageSize: PAGE_SIZE };
     for await (const page of pages((pageToken) => this.caller.call(rpc.list, { ...request, pageToken }, options))) {
-      checkRange(range, page.range);
       yield* page.entries.map((entry) => entryOf(entry.key, entry));
     }
   }
@@ -138,11 +131,7 @@ export class Kv {
   async *scan(prefix: Bytes = "", options: ScanOptions = {}): AsyncGenerator<Entry, void> {
     const { keysOnly, snapshot } = options;
     const request = { prefix: bytes("prefix", prefix), range: encodeRange(options), keysOnly, snapshot };
-    const batches = scanBatches(this.caller, request, options, (response) => {
-      if (snapshot && !response.snapshot) nodeTooOld("snapshot scans");
-      checkRange(request.range, response.range);
-    });
-    for await (const batch of batches) {
+    for await (const batch of scanBatches(this.caller, request, options)) {
       for (const entry of batch) {
         if (options.signal?.aborted) throw new TroupeError("CANCELLED", "the scan was cancelled");
         yield entryOf(entry.key, entry);

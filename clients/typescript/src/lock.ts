@@ -50,23 +50,17 @@ export async function acquireLock(
   const name = bytes("name", lockName);
   const value = bytes("value", options.value ?? "");
   if (options.lease && options.ttlMs !== undefined) invalid("give a lock either a lease or ttlMs");
-  const scope = caller.scope(options.signal);
-  let place: Place | undefined;
+  const place = options.lease
+    ? sharedPlace(caller, options.lease, name)
+    : ownPlace(await Lease.grant(caller, options.ttlMs ?? DEFAULT_TTL_MS, options));
+  const { lease } = place;
+  const timeLeft = () => Math.max(1, deadline - performance.now());
   let request: LockRequest | undefined;
   let lock: Lock | undefined;
   let contended = false;
   try {
-    place = options.lease
-      ? await sharedPlace(caller, options.lease, name, wait ? deadline : 0, scope.signal)
-      : ownPlace(await Lease.grant(caller, options.ttlMs ?? DEFAULT_TTL_MS, options));
-    if (!place) {
-      if (scope.signal.aborted) throw new TroupeError("CANCELLED", "the call was cancelled");
-      return undefined;
-    }
-    const { lease } = place;
-    const timeLeft = () => Math.max(1, deadline - performance.now());
-    await place.settleOrphan?.({ ...options, timeoutMs: timeLeft() });
     do {
+      if (!request?.entry) await place.settleOrphans?.({ ...options, timeoutMs: timeLeft() });
       const timeoutMs = timeLeft();
       const waitMs = Math.ceil(Math.min(timeoutMs, POLL_MS));
       let acquired = false;
@@ -91,8 +85,7 @@ export async function acquireLock(
     if (!contended || !hasCode(error, "DEADLINE_EXCEEDED")) throw error;
   } finally {
     if (lock) request?.end();
-    if (place && !lock) await waitFor(place.leave(request, {}), LEAVING_MS);
-    scope.abort();
+    else await waitFor(place.leave(request, {}), LEAVING_MS);
   }
   if (wait && request?.displaced) throw new TroupeError("DEADLINE_EXCEEDED", PLACE_IN_USE);
   return undefined;

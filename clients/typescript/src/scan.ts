@@ -1,24 +1,22 @@
 import type { Caller, CallOptions } from "./caller.js";
 import { hasCode, messageOf, TroupeError } from "./errors.js";
-import { type Entry, type KeyRange, KvService, type ScanResponse } from "./gen/troupe/kv/v1/kv_pb.js";
+import { type Entry, type KeyRange, KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 import type { ScanRequestSchema, ScanResponseSchema } from "./gen/troupe/kv/v1/kv_pb.js";
 import { Link } from "./link.js";
 import { classify } from "./retry-rules.js";
 import { RpcError } from "./transport.js";
 
 type ScanLink = Link<typeof ScanRequestSchema, typeof ScanResponseSchema>;
-type Check = (response: ScanResponse) => void;
 
 const MAX_MESSAGE_TIMEOUT_MS = 30_000;
 // A cluster takes one snapshot per second, and further ones wait.
 const SNAPSHOT_WAIT_MS = 3000;
 
-/** Yields the entries of each response that passes `check`. Resumes after the last key when a stream breaks. */
+/** Yields the entries of each response. Resumes after the last key when a stream breaks. */
 export async function* scanBatches(
   caller: Caller,
   request: { prefix: Uint8Array; range?: KeyRange; keysOnly?: boolean; snapshot?: boolean },
   options: CallOptions,
-  check: Check,
 ): AsyncGenerator<Entry[], void> {
   const timeoutMs = caller.timeoutOf(options);
   const messageTimeoutMs = Math.ceil(Math.min(timeoutMs, MAX_MESSAGE_TIMEOUT_MS));
@@ -32,10 +30,10 @@ export async function* scanBatches(
       const { link, transport, first } = await caller.failover.run(policy, timeoutMs, signal, async (attempt) => {
         const { transport } = attempt;
         const link = new Link(transport, KvService.method.scan, { ...request, after, messageTimeoutMs }, rpcOptions);
-        return { link, transport, first: await link.during(attempt.signal, nextBatch(link, attempt.timeoutMs, check)) };
+        return { link, transport, first: await link.during(attempt.signal, nextBatch(link, attempt.timeoutMs)) };
       });
       try {
-        for (let batch = first; batch; batch = await nextBatch(link, timeoutMs, check)) {
+        for (let batch = first; batch; batch = await nextBatch(link, timeoutMs)) {
           // A copy, because the caller may change what it gets.
           after = batch.at(-1)?.key.slice();
           yield batch;
@@ -60,12 +58,11 @@ export async function* scanBatches(
 }
 
 /** Gives at least one entry, or undefined at the end. */
-async function nextBatch(link: ScanLink, timeoutMs: number, check: Check): Promise<Entry[] | undefined> {
+async function nextBatch(link: ScanLink, timeoutMs: number): Promise<Entry[] | undefined> {
   const deadline = performance.now() + timeoutMs;
   try {
     for (;;) {
       const response = await link.receive(deadline - performance.now());
-      check(response);
       if (response.entries.length > 0) return response.entries;
     }
   } catch (error) {

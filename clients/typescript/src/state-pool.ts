@@ -1,7 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Caller, CallOptions } from "./caller.js";
-import { JOBS_VERSION, requireVersion, sinceVersion } from "./cluster-version.js";
 import { invalid, TroupeError } from "./errors.js";
 import {
   StatePoolService,
@@ -34,8 +33,6 @@ export interface StateWatch extends AsyncIterable<StateValue> {
 }
 
 const rpc = StatePoolService.method;
-const DEFAULT_QUOTA_BYTES = 512 << 10;
-const LARGE_POOLS_VERSION = 11;
 
 function copy(path: Path): string[] {
   // A string would be spread into its letters.
@@ -74,9 +71,6 @@ export class StatePool {
   async create(initial: object = {}, options: CallOptions & { quotaBytes?: number } = {}): Promise<boolean> {
     const quotaBytes = uint64("quotaBytes", options.quotaBytes);
     const request = { pool: this.name, initialJson: toJson(initial, "initial", "pool"), quotaBytes };
-    if (quotaBytes > DEFAULT_QUOTA_BYTES) {
-      options = await requireVersion(this.caller, LARGE_POOLS_VERSION, "a quota above 512 KiB", options);
-    }
     return (await this.caller.write(rpc.createStatePool, (requestId) => ({ ...request, requestId }), options)).created;
   }
 
@@ -85,7 +79,6 @@ export class StatePool {
     // Undefined would count as 0.
     if (typeof quotaBytes !== "number") invalid(`quotaBytes must be a number, but its type is ${kindOf(quotaBytes)}`);
     const request = { pool: this.name, quotaBytes: uint64("quotaBytes", quotaBytes) };
-    options = await requireVersion(this.caller, LARGE_POOLS_VERSION, "changing a pool's quota", options);
     const set = await this.caller.write(rpc.setStatePoolQuota, (requestId) => ({ ...request, requestId }), options);
     return Number(set.quotaBytes);
   }
@@ -105,10 +98,7 @@ export class StatePool {
   /** Yields the keys of the object at the path, whatever its size. It is no snapshot; each page has the timeout. */
   async *keys(path: Path = [], options: CallOptions = {}): AsyncGenerator<string, void> {
     const request = { pool: this.name, path: copy(path) };
-    const read = (pageToken: string) =>
-      sinceVersion(this.caller, JOBS_VERSION, "listing a pool's keys", options, () =>
-        this.caller.call(rpc.listStateKeys, { ...request, pageToken }, options),
-      );
+    const read = (pageToken: string) => this.caller.call(rpc.listStateKeys, { ...request, pageToken }, options);
     for await (const { keys } of pages(read)) yield* keys;
   }
 

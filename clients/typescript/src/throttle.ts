@@ -1,6 +1,5 @@
 // A handler's call to a rate limiter, which the cluster runs.
 import type { Caller } from "./caller.js";
-import { FLOW_VERSION, sinceVersion } from "./cluster-version.js";
 import { invalid, ThrottledError, TroupeError } from "./errors.js";
 import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
 import { sleep } from "./time.js";
@@ -24,9 +23,7 @@ export async function throttle(
   request: { limiter: string; perSecond: number; booking: Uint8Array | undefined },
   signal: AbortSignal,
 ): Promise<void> {
-  const { granted, waitMs, booking } = await sinceVersion(caller, FLOW_VERSION, "throttle", { signal }, () =>
-    caller.call(VirtualActorService.method.throttle, request, { signal }),
-  );
+  const { granted, waitMs, booking } = await caller.call(VirtualActorService.method.throttle, request, { signal });
   const limit = `the rate limit "${request.limiter}"`;
   if (!granted && request.booking) throw new ThrottledError(waitMs, `waiting for ${limit}`, booking);
   if (!granted) throw new TroupeError("RESOURCE_EXHAUSTED", `${limit} is reached; retry in ${waitMs} ms`);

@@ -7,7 +7,6 @@ import type { ActorType } from "./actor-type.js";
 import { type CallChain, withChain } from "./call-chain.js";
 import type { Caller } from "./caller.js";
 import type { Client } from "./client.js";
-import { needsVersion } from "./cluster-version.js";
 import { checkingResult, codeNamed, invalid, ThrottledError, TroupeError, UndecodableError } from "./errors.js";
 import type {
   Invocation,
@@ -29,9 +28,6 @@ export interface Host {
   caller: Caller;
   clientFor: (traceparent: string | undefined, chain: CallChain) => Client;
   log: (message: string, error: unknown) => void;
-  /** As in HostResponse. */
-  acceptsRequests: boolean;
-  acceptsJobOptions: boolean;
   /** Waits a moment for the passivation hook of the actor's previous instance. */
   awaitPassivation: (actor: string) => Promise<void>;
 }
@@ -43,10 +39,6 @@ const nameOf = (method: string | OwnMethod<never>) => (typeof method === "object
 const resultJson = (value: unknown, name: string) => checkingResult(() => toJson(value, name));
 
 export const idOf = (actor: string) => actor.slice(actor.indexOf(":") + 1);
-
-export function checkAccepted({ acceptsRequests }: Host, feature: string): void {
-  if (!acceptsRequests) needsVersion(11, feature, "UNIMPLEMENTED");
-}
 
 function outcomeOf(method: string, argument: unknown): Outcome {
   const { context = null, reply, error, timed_out } = (argument ?? {}) as Record<string, unknown>;
@@ -237,8 +229,6 @@ export class Turn implements JobContext<unknown>, Throttling {
     }
     const { idempotencyKey, timeoutMs } = given;
     const readOnly = (this.type.durable || this.message.readOnly) && !idempotencyKey;
-    // An older node would miss a cycle, and make a change each time that this turn runs.
-    checkAccepted(this.host, "context.ask");
     const options = { idempotencyKey, timeoutMs, signal: this.signal, [READ_ONLY]: readOnly };
     return this.client.actor(actor).ask<Reply>(method, argument, options);
   }

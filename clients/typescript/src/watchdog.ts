@@ -16,7 +16,6 @@ const FRESH_MS = 1000;
 
 interface NodeHealth {
   serving: boolean;
-  lacksCheck?: boolean;
   answeredAt: number;
   alternativeUntil: number;
   /** When the last probe ended; Infinity while one is running. */
@@ -62,7 +61,7 @@ export class Watchdog {
     const check = (maxMs: number) => {
       const own = this.latest(transport, signal, Math.min(PROBE_INTERVAL_MS, patienceMs / 4));
       // On a slow link, the probe is queued behind large values.
-      const heardAt = own.lacksCheck ? -Infinity : (transport.heardAt ?? -Infinity);
+      const heardAt = transport.heardAt ?? -Infinity;
       const silentMs = silence.tick(maxMs, Math.max(startedAt + holdMs, own.answeredAt, heardAt));
       if (silentMs >= patienceMs || this.isCutOff(transport, own, startedAt, signal)) attempt.abort();
       else stop = after(tickMs, () => check(Math.max(tickMs, patienceMs / LATE_TICKS)));
@@ -112,15 +111,10 @@ async function probe(transport: Transport, health: NodeHealth, signal: AbortSign
     const request = encode(check.input, { service: "troupe.majority" });
     const response = await transport.unary(check, request, { timeoutMs: PROBE_TIMEOUT_MS, signal });
     health.serving = fromBinary(check.output, response).status === HealthCheckResponse_ServingStatus.SERVING;
-    health.lacksCheck = false;
     health.answeredAt = performance.now();
     health.alternativeUntil = health.serving ? health.answeredAt + FRESH_MS : -Infinity;
-  } catch (error) {
-    // Release 0.4 and older cannot tell. Such a node is an alternative, but the limit on silence applies to it.
-    if (error instanceof RpcError && error.code === "NOT_FOUND") {
-      health.lacksCheck = true;
-      health.alternativeUntil = performance.now() + FRESH_MS;
-    }
+  } catch {
+    // A failed probe counts as silence.
   }
   // A probe ends with the call that started it. Another call then takes over at once.
   health.probedAt = signal.aborted ? -Infinity : performance.now();

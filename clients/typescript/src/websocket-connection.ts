@@ -53,7 +53,6 @@ export class Connection {
   private readonly waiters = new Set<() => void>();
   private nextId = 1;
   private calledAt = -Infinity;
-  private announcesFrames = true;
   private cancelTimer: () => void;
 
   constructor(
@@ -169,27 +168,15 @@ export class Connection {
     } else if (frame.hello) {
       this.accepted = true;
       this.handshakeMs = performance.now() - this.createdAt;
-      if (this.open) this.detectOldNode();
       for (const wake of this.waiters) wake();
     }
-  }
-
-  /** Release 0.4 and older lack this health check, and are silent while a large frame is on its way. */
-  private detectOldNode(): void {
-    const onFrame = ({ status }: NodeFrame) => {
-      if (!status) return;
-      this.announcesFrames = errorOf(status)?.code !== "NOT_FOUND";
-      this.forget(id);
-    };
-    const check = { method: "/grpc.health.v1.Health/Check", message: { service: "troupe.majority" } };
-    const id = this.start(check, { hasDeadline: false, onFrame, onBreak: () => undefined });
   }
 
   private checkSilence(confirmed = false): void {
     // The node's pings are queued behind an announced frame, so the browser cannot answer them.
     if (this.heardAt > performance.now()) this.send({});
     const inCall = this.calledAt > this.heardAt || [...this.receivers.values()].some(({ hasDeadline }) => hasDeadline);
-    const limit = inCall && this.announcesFrames ? SILENCE_IN_CALL_MS : SILENCE_MS;
+    const limit = inCall ? SILENCE_IN_CALL_MS : SILENCE_MS;
     const left = this.heardAt + limit - performance.now();
     if (left > 0) this.cancelTimer = after(Math.min(left, SILENCE_CHECK_MS), () => this.checkSilence());
     else if (!confirmed) this.cancelTimer = after(SILENCE_GRACE_MS, () => this.checkSilence(true));

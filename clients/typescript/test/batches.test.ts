@@ -83,18 +83,10 @@ test("an observer sees each change once, through failures", async (t) => {
   for await (const each of client.observe("leader", { signal: AbortSignal.abort() })) assert.fail(String(each?.token));
 });
 
-test("an old cluster gets no limit that it would ignore", async (t) => {
-  const { client, calls } = scripted(t, { cluster_version: 10 });
-  const tooOld = { code: "FAILED_PRECONDITION", message: /troupe upgrade finalize/ };
-  await assert.rejects(client.topic("t").create({ maxAgeMs: 1000 }), tooOld);
-  await assert.rejects(client.topic("t").create({ maxBytes: 1000 }), tooOld);
-  await assert.rejects(client.topic("t").update({ maxMessages: 1 }), tooOld);
-  await assert.rejects(client.statePool("p").create({}, { quotaBytes: 1 << 20 }), tooOld);
-  assert.deepEqual([...new Set(calls.map(({ method }) => method))], ["GetLimits"]);
-
-  const current = scripted(t, { cluster_version: 11 }, { max_age_ms: "5000" });
-  assert.equal((await current.client.topic("t").update({ maxBytes: 0 })).maxAgeMs, 5000);
-  const { max_messages, max_age_ms, max_bytes } = current.calls[1]?.message ?? {};
+test("an update of a topic sends only the limits that are given", async (t) => {
+  const { client, calls } = scripted(t, { max_age_ms: "5000" });
+  assert.equal((await client.topic("t").update({ maxBytes: 0 })).maxAgeMs, 5000);
+  const { max_messages, max_age_ms, max_bytes } = calls[0]?.message ?? {};
   assert.deepEqual([max_messages, max_age_ms, max_bytes], [undefined, undefined, "0"]);
 });
 

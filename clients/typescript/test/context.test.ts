@@ -8,9 +8,9 @@ import { accepting, connectTo, settle, until } from "./fake-socket.js";
 type Definition = Omit<DurableDefinition<{ n: number }, string>, "name" | "state">;
 
 /** Hosts a durable type on a node that answers no call, and ends the stream at a drain. */
-async function start(t: TestContext, definition: Definition, accepts_requests = true) {
+async function start(t: TestContext, definition: Definition) {
   const node = accepting(({ id, method, message }, socket) => {
-    if (method?.endsWith("/Host")) socket.reply({ id, message: { opened: true, accepts_requests } });
+    if (method?.endsWith("/Host")) socket.reply({ id, message: { opened: true } });
     if ((message as { drain?: boolean } | undefined)?.drain) socket.reply({ id, status: {} });
   });
   const { client, socket } = connectTo(t, [node]);
@@ -18,7 +18,7 @@ async function start(t: TestContext, definition: Definition, accepts_requests = 
   t.mock.method(console, "error", (...values: unknown[]) => logged.push(format(...values)));
   const host = await client.host([durableActor({ name: "a", state: () => ({ n: 0 }), ...definition })]);
   const reply = async (message: object) => {
-    socket().reply({ id: 2, message });
+    socket().reply({ id: 1, message });
     await settle();
   };
   const invoke = (instance: number, ...methods: string[]) => {
@@ -29,25 +29,6 @@ async function start(t: TestContext, definition: Definition, accepts_requests = 
   const turns = () => socket().frames.flatMap(({ message }) => (message as Sent)?.results?.[0]?.turns ?? []);
   return { host, logged, reply, invoke, turns };
 }
-
-test("what release 0.3 would ignore fails the turn until the upgrade is finalized", async (t) => {
-  const methods: Definition["methods"] = {
-    request: (context) => context.request("a:2", "m", 1, { replyTo: "replied" }),
-    tell: (context) => context.tell("a:2", "m"),
-    ask: (context) => context.ask("a:2", "m"),
-    passivate: (context) => context.passivate(),
-    send: (context) => context.send("a:2", "m"),
-  };
-  const definition = { methods: { ...methods, replied: () => 0 }, replies: ["replied"] };
-  const { invoke, reply, turns } = await start(t, definition, false);
-  for (const [i, method] of Object.keys(methods).entries()) await invoke(i + 1, method);
-  await reply({ accepts_requests: true });
-  await invoke(1, "request");
-  assert.deepEqual(
-    turns().map(({ code }) => code),
-    [12, 12, 12, 12, undefined, undefined],
-  );
-});
 
 test("mistakes in a handler or hook name their remedy", async (t) => {
   let hookWrites = true;

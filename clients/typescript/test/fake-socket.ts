@@ -51,8 +51,6 @@ export class FakeSocket extends EventTarget {
 
   send(data: string): void {
     const frame = JSON.parse(data) as ClientFrame;
-    // The first call asks for the node's release. A test that cares answers it.
-    if (frame.id === 1) return;
     this.frames.push(frame);
     void setImmediate().then(() => this.script?.(frame, this));
   }

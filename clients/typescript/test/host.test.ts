@@ -5,7 +5,7 @@ import { test, type TestContext } from "node:test";
 
 import { type ActorContext, durableActor, type HostOptions, virtualActor } from "../src/api.js";
 import { keepChainsIn } from "../src/call-chain.js";
-import { accepting, connectTo, settle, until } from "./fake-socket.js";
+import { accepting, connectTo, settle, throttleTimers, until } from "./fake-socket.js";
 
 interface Sent {
   open?: { concurrency: number; client: string; types: object[] };
@@ -16,10 +16,10 @@ interface Sent {
 }
 
 /** Hosts actors whose method `hold` runs until the test lets it return. */
-async function start(t: TestContext, options: HostOptions = {}, accepts_partial_results = true) {
+async function start(t: TestContext, options: HostOptions = {}) {
   const node = accepting(({ id, method, message }, socket) => {
     if ((message as Sent | undefined)?.message === "hold") return;
-    if (method?.endsWith("/Host")) socket.reply({ id, message: { opened: true, accepts_partial_results } });
+    if (method?.endsWith("/Host")) socket.reply({ id, message: { opened: true } });
     else if (method) socket.reply({ id, message: {}, status: {} });
   });
   const logged: string[] = [];
@@ -42,7 +42,7 @@ async function start(t: TestContext, options: HostOptions = {}, accepts_partial_
   await client.host([type], options);
   const sent = (index = 0) => (sockets[index]?.frames ?? []).flatMap(({ message }) => (message ?? []) as Sent);
   const reply = async (message: object) => {
-    sockets.at(-1)?.reply({ id: 2, message });
+    sockets.at(-1)?.reply({ id: 1, message });
     await settle();
   };
   const invoke = (id: number, methods: string[], instance = id, callers: string[] = []) => {
@@ -84,15 +84,6 @@ test("the node learns that the first of several turns is still running", async (
   ]);
 });
 
-test("a node of release 0.3 gets one result, soon after a slow turn", async (t) => {
-  const { invoke, results, finish } = await start(t, {}, false);
-  await invoke(1, ["hold", "add"]);
-  const since = performance.now();
-  await until(() => performance.now() > since + 50);
-  await finish(0);
-  assert.deepEqual(results(), [[1, [""], false]]);
-});
-
 test("a queued invocation starts while all handlers wait in asks", async (t) => {
   const { invoke, held, results, finish } = await start(t, { concurrency: 1 });
   await invoke(1, ["hold"]);
@@ -106,7 +97,9 @@ test("a queued invocation starts while all handlers wait in asks", async (t) => 
 });
 
 test("an abandoned handler is cancelled, loses its object, and counts until it returns", async (t) => {
-  const { invoke, reply, held, results, finish } = await start(t, { concurrency: 1 }, false);
+  // No partial result is sent, however slow the machine is.
+  throttleTimers(t);
+  const { invoke, reply, held, results, finish } = await start(t, { concurrency: 1 });
   await invoke(1, ["add"], 1);
   await invoke(2, ["hold", "add"], 1);
   await invoke(3, ["hold"]);
@@ -128,7 +121,7 @@ test("a host moves to the next node, and reports the handlers that are left over
   const { invoke, sockets, sent, held, logged, results, finish } = await start(t, { concurrency: 1 });
   await invoke(1, ["hold"]);
   const cancelled = once(held[0]?.context.signal as AbortSignal, "abort");
-  sockets[0]?.reply({ id: 2, status: { code: 14, message: "cut off" } });
+  sockets[0]?.reply({ id: 1, status: { code: 14, message: "cut off" } });
   await cancelled;
   await until(() => logged.length === 2);
   assert.match(logged.join("\n"), /lost its connection.*cut off\n.*connected again/);
@@ -183,7 +176,7 @@ test("the signal of a finished turn fires when its instance ends", async (t) => 
   const aborted = () => held.map(({ context }) => context.signal.aborted);
   await reply({ passivated: [1] });
   assert.deepEqual(aborted(), [true, false]);
-  sockets[0]?.reply({ id: 2, status: { code: 14 } });
+  sockets[0]?.reply({ id: 1, status: { code: 14 } });
   await settle();
   assert.deepEqual(aborted(), [true, true]);
 });

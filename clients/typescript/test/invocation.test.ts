@@ -42,12 +42,11 @@ async function run(invocation: MessageInitShape<typeof InvocationSchema>, of = t
     caller: new Caller([new FakeNode()], settingsOf({})),
     clientFor: () => newClient([new FakeNode()]),
     log: (_: string, error: unknown) => logged.push(error),
-    acceptsRequests: true,
-    acceptsJobOptions: true,
     awaitPassivation: () => Promise.resolve(),
   };
   const instance = { controller: new AbortController() };
-  return create(InvocationResultSchema, await new Run(of, instance, create(InvocationSchema, invocation), host).run());
+  const turns = new Run(of, instance, create(InvocationSchema, invocation), host);
+  return create(InvocationResultSchema, await turns.run(() => assert.fail("a result was sent early")));
 }
 
 /** Runs one turn of an actor that has only this method. */

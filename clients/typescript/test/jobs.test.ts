@@ -32,7 +32,7 @@ test("a wait ends at its timeout or signal, and keeps its node", async (t) => {
   assert.equal(sockets.length, 1);
 });
 
-test("a run's result waits for commits, and polls a node that ignores that or has too many waits", async (t) => {
+test("a run's result waits for commits, and polls a node that answers early or has too many waits", async (t) => {
   const run = (version: string, fields: string) => ({ version, state: { json: `{"workflow":1,${fields}}` } });
   const running = run("3", '"status":"running"');
   const answers = [running, running, 8, running, run("4", '"status":"completed","result":7')];
@@ -43,15 +43,14 @@ test("a run's result waits for commits, and polls a node that ignores that or ha
   assert.deepEqual(socket(0).frames.at(-1)?.message, { actor: "order:1", wait_ms: 20_000, after_version: "3" });
 });
 
-test("a feed names its target, shows in the topic's description, and explains an older node", async (t) => {
+test("a feed names its target, and shows in the topic's description", async (t) => {
   const consumers = [{ name: "a", feed: { actor_type: "job", method: "end" } }, { name: "b" }];
-  const { client, socket } = connectTo(t, [answering({ created: true }, { consumers }, 12, { cluster_version: 14 })]);
+  const { client, socket } = connectTo(t, [answering({ created: true }, { consumers })]);
   const topic = client.topic("t");
   assert.equal(await topic.feed("a", { to: job, method: "end" }), true);
   assert.deepEqual(socket(0).frames.at(-1)?.message, { topic: "t", consumer: "a", actor_type: "job", method: "end" });
   const feeds = (await topic.describe()).consumers.map(({ feed }) => feed);
   assert.deepEqual(feeds, [{ to: "job", method: "end", paused: "" }, undefined]);
-  await assert.rejects(topic.feed("a", { to: job, method: "end" }), { message: /a feed needs cluster version 15/ });
 });
 
 test("a value that the node cannot show differs from none", async (t) => {
@@ -77,15 +76,7 @@ test("listings and replays continue after an empty page", async (t) => {
   await assert.rejects(client.listActors("").next(), { code: "INVALID_ARGUMENT" });
 });
 
-test("an older node and the in-process kit each give their remedy", async (t) => {
-  const old = { cluster_version: 11 };
-  const { client } = connectTo(t, [answering(12, old, 12, old, 12, old, old)]);
-  const tooOld = { code: "FAILED_PRECONDITION", message: /troupe upgrade finalize/ };
-  await assert.rejects(client.actor("job:1").waitIdle(), tooOld);
-  await assert.rejects(client.statePool("p").keys().next(), tooOld);
-  await assert.rejects(client.topic("t").append([{ data: "" }], { idempotencyKey: "k" }), tooOld);
-  await assert.rejects(client.host([{ ...job, inboxCapacity: 1 }]), tooOld);
-
+test("the in-process kit names the remedy for a call that it lacks", async (t) => {
   const kit = await startInProcess([job]);
   t.after(() => kit.close());
   await assert.rejects(kit.client.managedActor(job, "1").delete(), { code: "UNIMPLEMENTED", message: /startWithNode/ });
@@ -134,7 +125,7 @@ test("a busy topic keeps its order, holds up no other, and is drained after the 
 test("an ordered subscription reports a gap after the messages before it", async (t) => {
   let gaps = 0;
   const { socket, finish } = await subscribe(t, ["a1", "a2"], { concurrency: 2, ordered: true, onGap: () => gaps++ });
-  socket().reply({ id: 2, message: { gap: {} } });
+  socket().reply({ id: 1, message: { gap: {} } });
   assert.deepEqual([await finish("a1"), gaps, await finish("a2"), gaps], ["a2", 0, "", 1]);
 });
 

@@ -73,19 +73,51 @@ test("a holder that has blocked the event loop, or closed its client, knows of t
   assert.equal(signal.aborted, true);
 });
 
-test("the users of one lease take turns, also if a release fails at first", async (t) => {
+test("a release under a shared lease is repeated until it succeeds", async (t) => {
   const { client, pass, calls, answers } = start(t);
   const lease = await client.grantLease(TTL_MS);
-  const first = await client.lock("job", { lease });
-  assert.equal(await client.tryLock("{job}", { lease }), undefined);
-  const second = client.lock("job", { lease });
+  const lock = await client.lock("job", { lease });
   answers.Release = () => ({ status: { code: 13 } });
-  await assert.rejects(first.release());
-  await settle();
-  assert.deepEqual([first.signal.aborted, calls], [true, ["Grant", "Acquire", "Release"]]);
+  await assert.rejects(lock.release());
+  await pass(500);
+  assert.deepEqual([lock.signal.aborted, calls], [true, ["Grant", "Acquire", "Release", "Release"]]);
   delete answers.Release;
-  await pass(1000);
-  assert.deepEqual([(await second).signal.aborted, calls.slice(3)], [false, ["Release", "Acquire"]]);
+  await pass(2000);
+  assert.deepEqual(calls.slice(4), ["Release"]);
+});
+
+test("the refused releases of several users are each made once, before the next attempt", async (t) => {
+  const { client, calls, requests, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  let token = 0;
+  answers.Acquire = () => ({ message: { acquired: true, entry: { token: String(++token) } }, status: {} });
+  const locks = [await client.lock("job", { lease }), await client.lock("{job}", { lease })];
+  answers.Release = () => ({ status: { code: 7 } });
+  for (const lock of locks) await assert.rejects(lock.release());
+  await assert.rejects(client.lock("job", { lease }), { code: "PERMISSION_DENIED" });
+  delete answers.Release;
+  const before = calls.length;
+  await Promise.all([client.lock("job", { lease }), client.lock("job", { lease })]);
+  assert.deepEqual(calls.slice(before), ["Release", "Release", "Acquire", "Acquire"]);
+  const released = requests.slice(before, before + 2) as { token: string }[];
+  assert.deepEqual(released.map((each) => each.token).sort(), ["1", "2"]);
+});
+
+test("a waiter gives up the entry that another user of the lease has failed to release", async (t) => {
+  const { client, calls, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  const first = await client.lock("job", { lease });
+  let refused: Promise<void> | undefined;
+  answers.Acquire = () => ({ message: foreign, status: {} });
+  answers.Release = () => ({ status: { code: 7 } });
+  answers.Observe = () => {
+    refused ??= assert.rejects(first.release()).then(() => void delete answers.Release);
+    const released = calls.filter((name) => name === "Release").length === 2;
+    if (released) delete answers.Acquire;
+    return { message: released ? {} : { holder: foreign.holder }, status: {} };
+  };
+  assert.equal((await client.lock("job", { lease })).token, 7n);
+  await refused;
 });
 
 test("many locks share a lease without a warning, and are all lost with it", async (t) => {
@@ -125,7 +157,7 @@ test("an unanswered request under a shared lease is completed, and its own token
 
 const foreign = { acquired: true, entry: { token: "3" }, holder: { token: "3" }, joined_earlier: true };
 
-test("the place of another process with the same lease is neither used nor released, but waited for", async (t) => {
+test("the place of another user of the lease is neither used nor released, but waited for", async (t) => {
   const { client, calls, requests, answers } = start(t);
   const lease = await client.grantLease(TTL_MS);
   answers.Acquire = () => ({ message: foreign, status: {} });
@@ -240,7 +272,7 @@ test("an unsettled attempt beyond the limit is dropped with its request ID", asy
   assert.equal(request_id.first_unacked, request_id.sequence);
 });
 
-test("a waiter for the place of another process learns that the lease is lost", async (t) => {
+test("a waiter for the place of another user learns that the lease is lost", async (t) => {
   const { client, answers } = start(t);
   const lease = await client.grantLease(TTL_MS);
   answers.Acquire = () => ({ message: foreign, status: {} });

@@ -169,15 +169,6 @@ test("a node that refuses the handshake gets no call on the stream", async (t) =
   assert.deepEqual([draining.keys, draining.unary], [[], []]);
 });
 
-test("a transaction is unary at a node whose sessions lack transactions", async (t) => {
-  const { node, kv } = await start(t);
-  node.response = failure(status.INVALID_ARGUMENT, "the call has no request");
-  await kv.txn({ success: [{ op: "get", key: "k" }] });
-  node.response = failure(status.INVALID_ARGUMENT, "the key is too long");
-  await assert.rejects(kv.get("k"), { ...known("INVALID_ARGUMENT"), message: "the key is too long" });
-  assert.deepEqual(node.unary, ["Txn"]);
-});
-
 test("new calls leave a session that has a slow call, which stays open there", async (t) => {
   const { node, kv } = await start(t);
   const slow = kv.get("held", LONG);

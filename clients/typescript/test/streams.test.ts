@@ -69,7 +69,7 @@ test("a quiet watch has a current cursor", async (t) => {
   const watch = await client.kv.watch("k");
   assert.equal(watch.cursor, "a");
   void watch[Symbol.asyncIterator]().next();
-  socket().reply({ id: 2, message: { cursor: "b" } });
+  socket().reply({ id: 1, message: { cursor: "b" } });
   await until(() => watch.cursor === "b");
 });
 
@@ -134,7 +134,7 @@ test("an abandoned task counts against the worker's size until it returns", asyn
   const { client, socket } = connectTo(t, [node], { log: (message) => logged.push(message) });
   const running: ((result: string) => void)[] = [];
   await client.workerPool("p").work(() => new Promise<string>((finish) => running.push(finish)));
-  socket().reply({ id: 2, status: { code: 14 } });
+  socket().reply({ id: 1, status: { code: 14 } });
   await until(() => logged.length === 2);
   await settle();
   assert.equal(running.length, 1);

@@ -32,7 +32,7 @@ test("calls share a connection, follow the hello, and are JSON", async (t) => {
   );
   const get = { method: "/troupe.kv.v1.KvService/Get", message: { key: "YQ==" }, timeout_ms: 10_000 };
   const hello = { token: "secret", identify: true };
-  assert.deepEqual(socket().frames, [{ hello }, { id: 2, ...get }, { id: 3, ...get }]);
+  assert.deepEqual(socket().frames, [{ hello }, { id: 1, ...get }, { id: 2, ...get }]);
 });
 
 test("endpoints are URLs, and a token needs TLS", async (t) => {
@@ -110,10 +110,10 @@ test("a deadline and an abort cancel only their call, and a late reply is ignore
   await assert.rejects(client.actor("a").ask("m", 1, { timeoutMs: 50 }), { ...UNKNOWN, code: "DEADLINE_EXCEEDED" });
   controller.abort();
   await assert.rejects(aborted, { ...UNKNOWN, code: "CANCELLED" });
-  socket().reply({ id: 3, ...OK });
+  socket().reply({ id: 2, ...OK });
   assert.deepEqual(socket().frames.slice(3), [
-    { id: 3, cancel: true },
     { id: 2, cancel: true },
+    { id: 1, cancel: true },
   ]);
   assert.equal(socket().readyState, 1);
 });
@@ -134,22 +134,22 @@ test("a stream reports what was consumed, not what arrived, and gives its messag
   const { client, socket } = connectTo(t, [script]);
   const events = (await client.kv.watch("k"))[Symbol.asyncIterator]();
   const reports = () => socket().frames.flatMap(({ taken }) => taken ?? []);
-  for (let i = 0; i < 150; i++) socket().reply({ id: 2, message: event });
+  for (let i = 0; i < 150; i++) socket().reply({ id: 1, message: event });
   await settle();
   assert.deepEqual(reports(), [1]);
   for (let i = 0; i < 150; i++) await events.next();
   assert.deepEqual(reports(), [1, 64, 128, 151]);
 
-  socket().reply({ id: 2, message: event, status: { code: 11 } });
+  socket().reply({ id: 1, message: event, status: { code: 11 } });
   assert.equal((await events.next()).value?.type, "PUT");
   await assert.rejects(events.next(), known("OUT_OF_RANGE"));
 });
 
 test("closing a subscription ends its requests, and closing the client its socket", async (t) => {
-  const script: Script = (frame, socket) => (frame.end ? socket.reply({ id: 2, ...OK }) : opening(frame, socket));
+  const script: Script = (frame, socket) => (frame.end ? socket.reply({ id: 1, ...OK }) : opening(frame, socket));
   const { client, socket } = connectTo(t, [script]);
   await (await client.pubsub.subscribe("t", () => undefined)).close();
-  assert.deepEqual(socket().frames.at(-1), { id: 2, end: true });
+  assert.deepEqual(socket().frames.at(-1), { id: 1, end: true });
   client.close();
   assert.equal(socket().readyState, 3);
 });
@@ -169,11 +169,11 @@ test("without timers, the node's heartbeats keep streams and leases alive", asyn
   const { signal } = await client.grantLease(10_000);
   for (let i = 0; i < 30; i++) {
     skip(2001);
-    socket().reply({ id: 2, message: {} });
+    socket().reply({ id: 1, message: {} });
     await settle();
   }
   const { frames } = socket();
-  assert.equal(frames.filter(({ id, message }) => id === 2 && JSON.stringify(message) === "{}").length, 30);
+  assert.equal(frames.filter(({ id, message }) => id === 1 && JSON.stringify(message) === "{}").length, 30);
   assert.equal(frames.filter(({ method }) => method?.endsWith("/KeepAlive")).length, 15);
   assert.equal(signal.aborted, false);
 });

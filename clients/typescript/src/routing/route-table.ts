@@ -81,14 +81,11 @@ export class RouteTable {
   }
 
   private discover(sender: RoutedNode, address: string, identity?: Routes_Identity, known?: RoutedNode) {
-    if (this.endpointsOnly || this.discovered.size >= MAX_DISCOVERED_NODES) return undefined;
-    // Up to release 0.3, nothing says who should answer at an address. A newer node may have said it.
-    let node = known;
-    if (identity) {
-      if (node?.expected?.nodeId === identity.nodeId) node.expected = identity;
-      else node = this.newNode(sender.transport.to(address), identity);
-    }
-    if (node) this.discovered.set(address, node);
+    if (!identity || this.endpointsOnly || this.discovered.size >= MAX_DISCOVERED_NODES) return undefined;
+    const isSame = known?.expected?.nodeId === identity.nodeId;
+    const node = isSame ? known : this.newNode(sender.transport.to(address), identity);
+    node.expected = identity;
+    this.discovered.set(address, node);
     return node;
   }
 

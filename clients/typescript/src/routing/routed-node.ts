@@ -72,7 +72,7 @@ export class RoutedNode {
       // An error that the node has sent may concern only one of its shards.
       if (!(error instanceof AnswerError) && hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED")) this.avoid();
       // Without a connection, a unary write would turn a refusal into an unknown outcome.
-      if (!allowsUnary || !needsUnary(error) || !transport.connected) throw error;
+      if (!allowsUnary || !(error instanceof NoSessionError) || !transport.connected) throw error;
       // After a long pause of the process, nodes have forgotten the request ID, and would apply a retry again.
       const timeoutMs = options.timeoutMs - msSince(startedAt);
       if (timeoutMs <= 0) throw new NotSentError("DEADLINE_EXCEEDED", "the call did not finish in time");
@@ -107,10 +107,4 @@ export class RoutedNode {
     // gRPC would stay connected to a stranger, or dial again every second.
     if (this.expected) this.transport.disconnect();
   }
-}
-
-function needsUnary(error: unknown): boolean {
-  if (error instanceof NoSessionError) return true;
-  // The sessions of release 0.2 take a transaction for an empty call.
-  return error instanceof AnswerError && error.message === "the call has no request";
 }

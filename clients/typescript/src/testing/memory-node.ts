@@ -5,11 +5,9 @@ import { setImmediate } from "node:timers/promises";
 import { type DescMessage, type DescMethod, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
 import type { MessageShape } from "@bufbuild/protobuf";
 
-import { FLOW_VERSION } from "../cluster-version.js";
 import { ActorService, type Call } from "../gen/troupe/actor/v1/actor_pb.js";
 import { type HostRequest_Type, HostService, type InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
 import { VirtualActorService } from "../gen/troupe/actor/v1/virtual_pb.js";
-import { KvService } from "../gen/troupe/kv/v1/kv_pb.js";
 import { after, onAbort } from "../time.js";
 import { RpcError, type RpcOptions, type Transport, type TransportStream, type UnaryOptions } from "../transport.js";
 import { encode, type Method } from "../wire.js";
@@ -81,7 +79,6 @@ export class MemoryNode implements Backend, Transport, Surroundings {
       awaitStatus(this.actor(request.actor), request, signal),
     ),
     route(VirtualActorService.method.throttle, (request) => this.limiters.throttle(request, this.nowMs)),
-    route(KvService.method.getLimits, () => ({ clusterVersion: FLOW_VERSION })),
     route(VirtualActorService.method.listDeadLetters, ({ actor, type }) => {
       if (type !== "") throw unsupported(VirtualActorService.method.listDeadLetters, " for a type");
       return { deadLetters: deadLettersOf(this.actor(actor)) };
@@ -138,7 +135,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     const types = fromBinary(HostService.method.host.input, first).open?.types ?? [];
     checkDeclarations(types, this.declarations);
     const worker = new MemoryWorker(signal);
-    worker.respond({ opened: true, acceptsPartialResults: true, acceptsRequests: true, acceptsJobOptions: true });
+    worker.respond({ opened: true });
     for (const type of types) {
       this.declarations.set(type.name, type);
       this.workers.set(type.name, worker);

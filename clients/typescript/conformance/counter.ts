@@ -8,8 +8,8 @@ interface State {
   label?: string;
 }
 
-type Context = troupe.ActorContext<State> & troupe.Throttling;
-type Durable = troupe.JobContext<State> & troupe.Throttling;
+type Context = troupe.ActorContext<State>;
+type Durable = troupe.DurableContext<State>;
 
 export interface RateLimit {
   name: string;

@@ -50,6 +50,13 @@ export interface ActorContext<State> extends HookContext<State> {
   /** Tells an actor whose name is a plain string, so the method and its types are not checked. */
   tell(actor: UntypedName, method: string, argument?: unknown): void;
 
+  /**
+   * Keeps all handlers that use this name, on all workers, within a rate from 0.0001 to 100,000 a second. Await it
+   * first, once in a turn, and let its error pass: for a wait above 100 ms it ends the turn, and the handler runs again
+   * later without using up an attempt. An ask cannot wait, and fails with RESOURCE_EXHAUSTED.
+   */
+  throttle(name: string, rate: { perSecond: number }): Promise<void>;
+
   /** Ends this instance once the turn has succeeded. The next message activates a new one. */
   passivate(): void;
 }
@@ -86,6 +93,8 @@ export interface DurableContext<State, Names extends string = string> extends Ac
   readonly version: bigint;
   /** For a reminder's message: how many of its ticks were skipped. */
   readonly missedTicks: bigint;
+  /** 1 plus the message's failures that count towards the retry policy. */
+  readonly attempt: number;
 
   /** Sends a message to a durable actor, which handles it once. */
   send<Api extends DurableApi, Method extends MethodOf<Api>>(
@@ -130,12 +139,6 @@ export interface DurableContext<State, Names extends string = string> extends Ac
   cancelReminder(name: string): void;
   /** Deletes the stored state, and resets `state` to its initial value. */
   deleteState(): void;
-}
-
-/** What the handlers of `durableActor` get. It is a type of its own so that mocks of DurableContext stay complete. */
-export interface JobContext<State, Names extends string = string> extends DurableContext<State, Names> {
-  /** 1 plus the message's failures that count towards the retry policy. */
-  readonly attempt: number;
   /**
    * Makes the turn's commit remove the actor's state, reminders and dead letters, also those that the turn sets. Its
    * reply and messages are delivered. Messages that still wait meet a fresh actor, but the outcomes of its requests so
@@ -144,12 +147,8 @@ export interface JobContext<State, Names extends string = string> extends Durabl
   deleteActor(): void;
 }
 
-/** What the contexts of actors and steps have in addition. It is apart so that mocks of those stay complete. */
-export interface Throttling {
-  /**
-   * Keeps all handlers that use this name, on all workers, within a rate from 0.0001 to 100,000 a second. Await it
-   * first, once in a turn, and let its error pass: for a wait above 100 ms it ends the turn, and the handler runs again
-   * later without using up an attempt. An ask cannot wait, and fails with RESOURCE_EXHAUSTED.
-   */
-  throttle(name: string, rate: { perSecond: number }): Promise<void>;
-}
+/** Another name for DurableContext. */
+export type JobContext<State, Names extends string = string> = DurableContext<State, Names>;
+
+/** The `throttle` method, which the contexts of all actors and steps have. */
+export type Throttling = Pick<ActorContext<unknown>, "throttle">;

@@ -18,7 +18,8 @@ export interface ActorCallOptions extends CallOptions {
 export const READ_ONLY = Symbol("read only");
 
 /** An ActorRef whose methods, arguments and replies are those of an actor type. */
-export interface TypedActorRef<Api extends ActorApi> {
+export interface TypedActorRef<Api extends ActorApi>
+  extends Pick<ActorRef, "delete" | "deadLetters" | "replayDeadLetters"> {
   readonly name: string;
   /** Calls a method, and waits for its reply. */
   ask<Name extends PublicMethodOf<Api>>(
@@ -30,16 +31,14 @@ export interface TypedActorRef<Api extends ActorApi> {
     method: Name,
     ...rest: WithArgument<ArgumentOf<Api, Name>, [options: ActorCallOptions]>
   ): Promise<void>;
-}
-
-/** A TypedActorRef that also shows and manages its actor, if that is durable. */
-export interface ManagedActorRef<Api extends ActorApi>
-  extends TypedActorRef<Api>, Pick<ActorRef, "delete" | "deadLetters" | "replayDeadLetters"> {
   /** A durable actor's committed state and unfinished work. It needs no turn and no worker. */
   status(options?: CallOptions): Promise<ActorStatus<Api["state"]>>;
   /** Waits until the actor has no work left, or throws DEADLINE_EXCEEDED at the timeout, which may be Infinity. */
   waitIdle(options?: CallOptions): Promise<ActorStatus<Api["state"]>>;
 }
+
+/** Another name for TypedActorRef. */
+export type ManagedActorRef<Api extends ActorApi> = TypedActorRef<Api>;
 
 /** Calls one actor with JSON. A call to a durable actor takes effect once, and any other at most once. */
 export class ActorRef {

@@ -1,4 +1,4 @@
-import type { ActorContext, DurableContext, HookContext, JobContext, Throttling } from "./actor-context.js";
+import type { ActorContext, DurableContext, HookContext } from "./actor-context.js";
 import type { TypedActorType } from "./typed-calls.js";
 
 /** Annotate the argument with the type that callers send. It is parsed JSON, which only `decoders` check. */
@@ -67,8 +67,6 @@ export interface DurableDefinition<
 /** What Client.host takes. */
 export type ActorType = DurableDefinition<unknown, string> & { durable: boolean };
 
-type Job<State, Name extends string> = JobContext<State, Name> & Throttling;
-type Virtual<State> = ActorContext<State> & Throttling;
 type MethodsOf<Name extends string, Context> = Record<Name, ActorMethod<Context>>;
 
 /** The parts of a definition from which the types of calls are inferred. Where the result goes must not count. */
@@ -82,12 +80,11 @@ interface Inferred<Type, Methods, Internal> {
 export function durableActor<
   State,
   Name extends string,
-  Methods extends MethodsOf<Name, Job<State, Name>> = MethodsOf<Name, Job<State, Name>>,
+  Methods extends MethodsOf<Name, DurableContext<State, Name>> = MethodsOf<Name, DurableContext<State, Name>>,
   Internal extends string = string,
   Type extends string = string,
 >(
-  definition: DurableDefinition<State, Name, Job<State, NoInfer<Name>>> &
-    Inferred<Type, Methods, Internal> & { replies?: readonly Internal[] },
+  definition: DurableDefinition<State, Name> & Inferred<Type, Methods, Internal> & { replies?: readonly Internal[] },
 ): TypedActorType<{
   type: NoInfer<Type>;
   state: NoInfer<State>;
@@ -102,11 +99,11 @@ export function durableActor<
 export function virtualActor<
   State,
   Name extends string,
-  Methods extends MethodsOf<Name, Virtual<State>> = MethodsOf<Name, Virtual<State>>,
+  Methods extends MethodsOf<Name, ActorContext<State>> = MethodsOf<Name, ActorContext<State>>,
   Internal extends string = string,
   Type extends string = string,
 >(
-  definition: ActorDefinition<State, Virtual<State>, Name> & Inferred<Type, Methods, Internal>,
+  definition: ActorDefinition<State, ActorContext<State>, Name> & Inferred<Type, Methods, Internal>,
 ): TypedActorType<{
   type: NoInfer<Type>;
   state: NoInfer<State>;

@@ -1,4 +1,4 @@
-import { ActorRef, type ManagedActorRef, type TypedActorRef } from "./actor-ref.js";
+import { ActorRef, type TypedActorRef } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
 import { Appender } from "./appender.js";
 import { Caller, type CallOptions, type KeyRouter, type Settings } from "./caller.js";
@@ -116,10 +116,10 @@ export class Client {
     return new ActorRef(this.caller, joinName(type, id));
   }
 
-  /** Like a typed `actor`, and also with its status, deletion and dead letters. */
-  managedActor<Api extends ActorApi>(type: TypedActorType<Api>, id: string): ManagedActorRef<Api>;
-  managedActor<Api extends ActorApi>(name: ActorName<Api>): ManagedActorRef<Api>;
-  managedActor<Type extends ActorType>(name: NameOf<ApiOf<Type>>): ManagedActorRef<ApiOf<Type>>;
+  /** Another name for the typed forms of `actor`. */
+  managedActor<Api extends ActorApi>(type: TypedActorType<Api>, id: string): TypedActorRef<Api>;
+  managedActor<Api extends ActorApi>(name: ActorName<Api>): TypedActorRef<Api>;
+  managedActor<Type extends ActorType>(name: NameOf<ApiOf<Type>>): TypedActorRef<ApiOf<Type>>;
   managedActor(type: ActorType | string, id?: string): unknown {
     return new ActorRef(this.caller, joinName(type, id));
   }

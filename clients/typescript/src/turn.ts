@@ -1,7 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import type { AskOptions, HookContext, JobContext, Outcome, RequestOptions, Schedule } from "./actor-context.js";
-import type { Throttling } from "./actor-context.js";
+import type { AskOptions, DurableContext, HookContext, Outcome, RequestOptions, Schedule } from "./actor-context.js";
 import { READ_ONLY } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
 import { type CallChain, withChain } from "./call-chain.js";
@@ -61,7 +60,7 @@ async function argumentOf({ replies, decoders = {} }: ActorType, { method, json 
 }
 
 /** The context of one run of a handler, which collects its effects. */
-export class Turn implements JobContext<unknown>, Throttling {
+export class Turn implements DurableContext<unknown> {
   readonly actor: string;
   readonly id: string;
   readonly sender: string;

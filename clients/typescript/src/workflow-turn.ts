@@ -1,5 +1,5 @@
 // The methods of a run's actor. Each records what has arrived, replays the function, and commits what that has begun.
-import type { JobContext, Outcome } from "./actor-context.js";
+import type { DurableContext, Outcome } from "./actor-context.js";
 import type { ActorType } from "./actor-type.js";
 import { DoNotRetryError, handlerFailure, IncompatibleStateError, RetryLaterError, TroupeError } from "./errors.js";
 import { UnknownOutcomeError, WorkflowCancelledError } from "./errors.js";
@@ -10,7 +10,7 @@ import { canRecord, describeEntry, FORMAT_VERSION, hasSpaceFor, isFinished, isOp
 import { isOpenWait, isRunState, MAX_STORED_BYTES, noSpaceFor, type RunState, sizeOf } from "./workflow-state.js";
 import { type StoredError, storedError } from "./workflow-state.js";
 
-type Context = JobContext<unknown>;
+type Context = DurableContext<unknown>;
 
 const MAX_ID_BYTES = 256;
 const SHORT_MESSAGE_LENGTH = 60;

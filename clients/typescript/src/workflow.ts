@@ -1,5 +1,5 @@
 // How a program defines workflows and their steps. Read next: workflow-turn.ts, and then workflow-replay.ts.
-import type { DurableContext, JobContext, Throttling } from "./actor-context.js";
+import type { DurableContext } from "./actor-context.js";
 import type { ActorMethod, ActorType, RetryPolicy } from "./actor-type.js";
 import { checkingResult, DoNotRetryError, invalid } from "./errors.js";
 import { toJson } from "./json.js";
@@ -11,9 +11,8 @@ import { runMethods } from "./workflow-turn.js";
 /** What a step gets. Its `messageId` is the same in each attempt, so use it as the idempotency key of an effect. */
 export interface StepContext
   extends
-    Throttling,
-    Pick<JobContext<unknown>, "actor" | "sender" | "messageId" | "attempt" | "timeMs" | "signal" | "ask">,
-    Pick<JobContext<unknown>, "client" | "traceparent" | "tracestate"> {}
+    Pick<DurableContext<unknown>, "actor" | "sender" | "messageId" | "attempt" | "timeMs" | "signal" | "ask">,
+    Pick<DurableContext<unknown>, "throttle" | "client" | "traceparent" | "tracestate"> {}
 
 export interface StepsDefinition<Methods> {
   /** The group is an actor type of this name. */
@@ -101,7 +100,7 @@ function stepMethod(name: string, step: ActorMethod<StepContext>): ActorMethod<D
   return async (context, argument) => {
     // Each call has an actor of its own, which would otherwise stay in memory until it counts as idle.
     context.passivate();
-    const result = await step(context as JobContext<unknown> & Throttling, argument);
+    const result = await step(context, argument);
     // The node would refuse an overlong result too, but without naming the step.
     const bytes = byteLength(checkingResult(() => toJson(result, subject)));
     if (bytes <= MAX_RESULT_BYTES) return result;

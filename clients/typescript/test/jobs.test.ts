@@ -20,7 +20,7 @@ function answering(...answers: (object | number)[]) {
 test("a wait outlasts long polls and a failover, and keeps the state's types", async (t) => {
   const idle = { idle: true, state: { json: '{"n":1\t}' } };
   const { client, socket } = connectTo(t, [answering({ queued: 1 }, 14), answering(idle)]);
-  const { state } = await client.managedActor(job, "1").waitIdle({ timeoutMs: Infinity });
+  const { state } = await client.actor(job, "1").waitIdle({ timeoutMs: Infinity });
   assert.equal(state?.n, 1n);
   assert.deepEqual(socket(1).frames.at(-1)?.message, { actor: "job:1", wait_ms: 20_000 });
 });
@@ -79,7 +79,7 @@ test("listings and replays continue after an empty page", async (t) => {
 test("the in-process kit names the remedy for a call that it lacks", async (t) => {
   const kit = await startInProcess([job]);
   t.after(() => kit.close());
-  await assert.rejects(kit.client.managedActor(job, "1").delete(), { code: "UNIMPLEMENTED", message: /startWithNode/ });
+  await assert.rejects(kit.client.actor(job, "1").delete(), { code: "UNIMPLEMENTED", message: /startWithNode/ });
   await assert.rejects(kit.client.replayDeadLetters(job), { code: "UNIMPLEMENTED", message: /startWithNode/ });
 });
 

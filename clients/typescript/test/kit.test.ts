@@ -5,7 +5,7 @@ import { setTimeout } from "node:timers/promises";
 
 import { type ActorContext, actorName, type AskOptions, durableActor, type DurableContext } from "../src/api.js";
 import { type HookContext, type Outcome, RetryLaterError, type Schedule, TroupeError } from "../src/api.js";
-import { type Code, DoNotRetryError, type JobContext, virtualActor } from "../src/api.js";
+import { type Code, DoNotRetryError, type DurableContext, virtualActor } from "../src/api.js";
 import { startInProcess, startWithNode, type TestKit } from "../src/testing/index.js";
 
 interface State {
@@ -65,7 +65,7 @@ function fixture() {
         context.state.data = { large: "x".repeat(1 << 20), map: new Map(), bigint: 1n }[kind];
       },
       clear: (context: DurableContext<State>) => context.deleteState(),
-      destroy(context: JobContext<State>, heir: string) {
+      destroy(context: DurableContext<State>, heir: string) {
         context.deleteActor();
         context.send(heir, "add", 1);
         context.remind("later", { afterMs: 3_600_000 }, "add", 1);
@@ -478,7 +478,7 @@ scenario("an inbox has its type's capacity", async ({ kit, definition }) => {
 scenario("a deletion drops the outcomes of earlier requests", async ({ kit, ask, seen, until, definition }) => {
   const request = { to: "d:2", method: "add", argument: 1 };
   let answered = false;
-  const close = (context: JobContext<State>) => {
+  const close = (context: DurableContext<State>) => {
     if (!answered) throw new RetryLaterError(1);
     definition.methods.request(context, { ...request, tag: "open" });
     context.deleteActor();
@@ -496,7 +496,7 @@ scenario("a deletion drops the outcomes of earlier requests", async ({ kit, ask,
 
 scenario("replayed ticks run whatever happens to their reminder", async ({ kit, ask, until, definition }) => {
   let runs = 0;
-  const bill = (context: JobContext<State>) => {
+  const bill = (context: DurableContext<State>) => {
     if (++runs <= 3) throw new DoNotRetryError("broken");
     if (runs === 4) context.remind("r", { afterMs: 3_600_000 }, "bill");
     else context.deleteActor();
@@ -511,14 +511,14 @@ scenario("replayed ticks run whatever happens to their reminder", async ({ kit, 
 });
 
 scenario("a result that cannot be committed has five attempts", async ({ kit, seen, until, definition }) => {
-  const results: Record<string, (context: JobContext<State>) => unknown> = {
+  const results: Record<string, (context: DurableContext<State>) => unknown> = {
     reply: () => NaN,
     state: ({ state }) => void (state.data = new Map()),
     large: ({ state }) => void (state.data = "x".repeat(1 << 20)),
     send: (context) => context.send("t:1", "run", NaN),
     reminder: (context) => context.remind("r", { afterMs: 1 }, "missing"),
   };
-  const run = (context: JobContext<State>) => seen.push(context.id) && results[context.id]?.(context);
+  const run = (context: DurableContext<State>) => seen.push(context.id) && results[context.id]?.(context);
   const retry = { ...definition.retry, maxAttempts: 9 };
   await kit.deploy([durableActor({ name: "t", state: definition.state, retry, methods: { run } })]);
   for (const id of Object.keys(results)) {

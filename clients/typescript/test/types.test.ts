@@ -114,6 +114,7 @@ export async function typedClient(client: troupe.Client): Promise<void> {
     typeOf(await tea.ask("touch")).is<null>(true);
     typeOf(await tea.ask("since")).is<{ at: string; version: number | bigint }>(true);
     await tea.tell("touch", "note");
+    typeOf((await tea.status()).state).is<{ available: number } | undefined>(true);
     // @ts-expect-error The name is wrong.
     await tea.ask("restok", 1);
     // @ts-expect-error The argument is wrong.
@@ -132,6 +133,12 @@ export async function typedClient(client: troupe.Client): Promise<void> {
   client.actor<typeof stock>("order:1");
   // @ts-expect-error There is no such method.
   durableActor({ name: "t", state: () => 0, methods: { m: () => 0 }, internal: ["n"] });
+}
+
+export function aliases(client: troupe.Client, context: troupe.DurableContext<number, "m">): void {
+  typeOf(context).is<troupe.JobContext<number, "m"> & troupe.Throttling>(true);
+  typeOf(client.actor(stock, "tea")).is<troupe.ManagedActorRef<troupe.ApiOf<typeof stock>>>(true);
+  typeOf(client.managedActor(stock, "tea")).is<troupe.TypedActorRef<troupe.ApiOf<typeof stock>>>(true);
 }
 
 interface Tree {

@@ -9,7 +9,7 @@
 beside() {
   local home=$PWD/.troupe/beside commit old for_clients=()
   steps=3
-  [[ " $* " != *' sdks '* ]] || steps=4 for_clients=("${for_go[@]}" python3-grpcio python3-protobuf)
+  [[ " $* " != *' sdks '* ]] || steps=4 for_clients=("${for_go[@]}" python3-grpcio python3-protobuf python3-xxhash)
   packages "${for_build[@]}" "${for_old_commits[@]}" "${for_clients[@]}" python3 git
   commit=$(/usr/bin/python3 bench/beside.py "$@") || exit
   old=$home/${commit:0:12}

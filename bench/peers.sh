@@ -156,7 +156,7 @@ build_valkey() {
 build_aetcd() {
   local python=$to/aetcd/bin/python
   if [[ $install == yes ]]; then
-    python3 -m venv "$to/aetcd" >&2 && "$python" -m pip install --quiet aetcd==1.0.0 >&2 || return
+    python3 -m venv "$to/aetcd" >&2 && "$python" -m pip install --quiet aetcd==1.0.0 xxhash >&2 || return
   fi
   # shellcheck disable=SC2016  # the script expands its own arguments
   printf '#!/usr/bin/env bash\nPYTHONPATH=clients/python exec "${0%%/*}/aetcd/bin/python" -B %s "$@"\n' \

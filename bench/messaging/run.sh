@@ -39,11 +39,11 @@ bench_messaging() {
   exec "${isolate[@]}" .troupe/bench-messaging "${arguments[@]}" </dev/null
 }
 
-# The peer is a virtual environment with the current grpcio and protobuf. The SDK runs from the source tree.
+# The peer is a virtual environment with the current grpcio, protobuf and xxhash. The SDK runs from the source tree.
 build_python() {
   local python=$to/python_peer/bin/python
   if [[ $install == yes ]]; then
-    python3 -m venv "$to/python_peer" >&2 && "$python" -m pip install --quiet grpcio protobuf >&2 || return
+    python3 -m venv "$to/python_peer" >&2 && "$python" -m pip install --quiet grpcio protobuf xxhash >&2 || return
   fi
   printf '#!/usr/bin/env bash\nPYTHONPATH=%q exec %q -B %q "$@"\n' \
     "$PWD/clients/python" "$python" "$from/handlers/producer.py" >"$to/python_peer_producer" &&

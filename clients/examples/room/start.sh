@@ -11,7 +11,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 [[ -n $node ]] || ./run build
 (cd clients/typescript && npm ci --silent --ignore-scripts && npm run --silent generate && npm run --silent bundle) >&2
 python3 -m venv .troupe/room
-.troupe/room/bin/pip install --quiet --disable-pip-version-check grpcio protobuf
+.troupe/room/bin/pip install --quiet --disable-pip-version-check grpcio protobuf xxhash
 
 PYTHONPATH=$PWD/clients/python exec .troupe/room/bin/python clients/examples/room/demo.py \
   "${node:-bazel-bin/apps/troupe-node}" clients/typescript/dist/troupe.js

@@ -4,11 +4,12 @@ import bisect
 import functools
 from typing import NamedTuple
 
+import xxhash
+
 from ._connection import Connection
 from ._proto import kv_pb2
 from ._session_keeper import SessionKeeper
 from ._tunnel import host_and_port
-from ._xxh3 import xxh3_64
 
 _MAX_NODES = 256
 
@@ -16,7 +17,7 @@ _MAX_NODES = 256
 def slot_of(key: bytes) -> int:
     """Hashes a key, or the {tag} in it, as the nodes do."""
     tag, closed, _ = key.partition(b"{")[2].partition(b"}")
-    return xxh3_64(tag if tag and closed else key) >> 48
+    return xxhash.xxh3_64_intdigest(tag if tag and closed else key) >> 48
 
 
 class _Route(NamedTuple):

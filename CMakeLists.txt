@@ -74,7 +74,7 @@ add_library(Troupe::actor ALIAS troupe_actor)
 set_target_properties(troupe_actor PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 target_compile_features(troupe_actor PUBLIC cxx_std_20)
 # With SYSTEM and -w, the parent's warning flags apply only to its own code. The Bazel build checks Troupe's.
-target_include_directories(troupe_actor SYSTEM PUBLIC "${headers}" actor/compat)
+target_include_directories(troupe_actor SYSTEM PUBLIC "${headers}")
 target_compile_options(troupe_actor PRIVATE -w)
 target_link_libraries(troupe_actor PUBLIC
   absl::algorithm_container absl::any_invocable absl::cleanup absl::function_ref absl::inlined_vector absl::status

@@ -1,8 +1,5 @@
 """Tells deploy/packaging which headers, archives and linker flags make up the public libraries."""
 
-# These header paths are older than the package.
-_PATHS_OF_0_1 = ("actor/compat/", "cluster/compat/", "kvstore/compat/")
-
 def _linker_inputs(info):
     inputs = info.linking_context.linker_inputs.to_list()
     archives = [library.static_library for each in inputs for library in each.libraries]
@@ -20,7 +17,7 @@ def _library_files_impl(ctx):
     testkit = ctx.attr.testkit[CcInfo]
     context = cc_common.merge_cc_infos(cc_infos = [main, testkit]).compilation_context
 
-    headers = [file for file in context.headers.to_list() if file.extension == "h" and not file.path.startswith(_PATHS_OF_0_1)]
+    headers = [file for file in context.headers.to_list() if file.extension == "h"]
     directories = context.system_includes.to_list()
     archives, flags = _linker_inputs(main)
     testkit_archives, testkit_flags = _linker_inputs(testkit)

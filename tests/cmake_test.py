@@ -66,7 +66,7 @@ class ProjectTest(unittest.TestCase):
 
     def assert_builds_and_runs(self, prefix, *flags):
         patterns = sorted(path.relative_to(CHECKOUT) for path in CHECKOUT.glob("actor/patterns/*.h"))
-        headers = ["troupe/actor.h", "troupe/testkit.h", "actor/stream.h", *patterns]
+        headers = ["troupe/actor.h", "troupe/testkit.h", *patterns]
         (self.source / "whole.cc").write_text("".join(f'#include "{header}"\n' for header in headers))
         self.configure(*flags, before=STRICT_WARNINGS, after=TESTS + WHOLE_LIBRARY)
         for package in ("absl", "glog", "GTest"):

@@ -13,9 +13,8 @@ import sys
 import tempfile
 
 LAYERS = ("actor", "cluster", "kvstore", "durable", "server", "clients/cpp", "support", "apps", "bench")
-# Tests, and files that only tests use. A double name there misleads nobody who reads the product. compat/ repeats
-# names on purpose: it keeps the types of earlier releases.
-NOT_PRODUCT = re.compile(r"(_test|/fake_\w+|/test_\w+)\.(h|cc)$|/(testing|peers|compat)/")
+# Tests, and files that only tests use. A double name there misleads nobody who reads the product.
+NOT_PRODUCT = re.compile(r"(_test|/fake_\w+|/test_\w+)\.(h|cc)$|/(testing|peers)/")
 
 # Names that may stand for more than one type, each with its reason. An entry that has one type or none is stale and
 # fails.

@@ -85,11 +85,6 @@ class ScriptedNode final : public kv::v1::KvService::Service {
 
   std::string endpoint() const { return absl::StrCat(script_.host, ":", port_); }
 
-  grpc::Status GetLimits(ServerContext*, const kv::v1::GetLimitsRequest*, kv::v1::GetLimitsResponse* limits) override {
-    limits->set_cluster_version(7);
-    return grpc::Status::OK;
-  }
-
   grpc::Status List(ServerContext* context, const kv::v1::ListRequest*, kv::v1::ListResponse*) override {
     if (HasToken(*context, "old")) return Expired();
     return {grpc::StatusCode::UNIMPLEMENTED, CertificateName(*context)};
@@ -307,12 +302,6 @@ TEST_F(TlsClientTest, PausesBetweenSessionsWhileThePolicyIsStale) {
   const absl::Time start = absl::Now();
   EXPECT_EQ(client.Get("k", kTimeout).Wait().status(), absl::OkStatus());
   EXPECT_GE(absl::Now() - start, absl::Milliseconds(190));
-}
-
-TEST_F(TlsClientTest, TheVersionGateNeedsNoStatus) {
-  ScriptedNode node(certs_, {});
-  Client client({node.endpoint()}, anonymous_);
-  EXPECT_EQ(client.IncrementWithTtl("k", 1, kTimeout, kTimeout).Wait().status(), absl::OkStatus());
 }
 
 TEST_F(TlsClientTest, ARefusedActorCallIsNotDeliveredAndNotRetried) {

@@ -63,7 +63,7 @@ class LintTest(unittest.TestCase):
 
     def test_each_linter_can_fail(self):
         files = {"a.sh": BAD_SHELL, "script": BAD_SHELL, "a_test.py": "import os\n", "b.py": "count: int = ''\n",
-                 "a_test.cc": BAD_CPP, "alone.h": BAD_CPP, "actor/compat/included.h": BAD_CPP}
+                 "a_test.cc": BAD_CPP, "alone.h": BAD_CPP, "include/included.h": BAD_CPP}
         self.write(files | {"b.cc": '#include "included.h"\n'})
         (self.tree / "script").chmod(0o755)
         output = self.lint(1)
@@ -77,7 +77,7 @@ class LintTest(unittest.TestCase):
         self.lint(0)
 
     def test_a_clean_result_is_cached_until_an_indirect_header_changes(self):
-        self.write({"old.h": "using Number = double;\n", "actor/compat/forward.h": '#include "old.h"\n',
+        self.write({"old.h": "using Number = double;\n", "include/forward.h": '#include "old.h"\n',
                     "a.cc": '#include "forward.h"\n' + BAD_CPP.replace("int n", "Number n")})
         self.assertIn("0 of 1 cached", self.lint(0))
         self.assertIn("1 of 1 cached", self.lint(0, "--all"))

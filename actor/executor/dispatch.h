@@ -36,8 +36,6 @@ class Dispatch {
   // The workers of a dispatcher that ThreadExecutorOptions declares, for a class of actors whose turns are long. These
   // actors hold up only each other; a Wait stays forbidden.
   static constexpr Dispatch Named(std::string_view name) { return Dispatch(Where::kNamed, name); }
-  // The name of Named in release 0.1.
-  static constexpr Dispatch Pool(std::string_view name) { return Named(name); }
 
   constexpr Where where() const { return where_; }
   constexpr std::string_view name() const { return name_; }

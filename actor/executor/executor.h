@@ -60,8 +60,6 @@ class Runnable {
 //   Lifetime: once Stop has returned, the executor runs nothing any more, and what was queued has been dropped.
 class Executor {
  public:
-  using TimerId = troupe::TimerId;  // its name in release 0.1
-
   virtual ~Executor() = default;
 
   virtual Instant Now() const = 0;

@@ -68,8 +68,8 @@ absl::StatusOr<std::unique_ptr<ThreadExecutor>> ThreadExecutor::Create(const Thr
   return std::make_unique<ThreadExecutor>(options, *placement);
 }
 
-// NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is released
-ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options) : ThreadExecutor(options, PlaceThreadsOrDie(options)) {}
+ThreadExecutor::ThreadExecutor(const ThreadExecutorOptions& options)
+    : ThreadExecutor(options, PlaceThreadsOrDie(options)) {}
 
 ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options, const ThreadPlacement& placement)
     : options_(std::move(options)),
@@ -78,7 +78,7 @@ ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options, const ThreadPlacem
       pinned_(*this, options_.pinned_limit, options_.messages_per_turn, placement.other_cpus),
       stall_detector_(options_.stall_limit),
       timers_(Now()) {
-  for (const ThreadExecutorOptions::Dispatcher& dispatcher : options_.AllDispatchers()) {
+  for (const ThreadExecutorOptions::Dispatcher& dispatcher : options_.dispatchers) {
     Workers::Affinity affinity{.other_cpus = placement.other_cpus, .busy_wait = dispatcher.busy_wait};
     if (!placement.dispatchers.empty()) affinity.workers = placement.dispatchers.at(dispatchers_.size());
     dispatchers_.push_back(std::make_unique<DispatcherExecutor>(*this, dispatcher, affinity));

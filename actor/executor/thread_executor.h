@@ -32,7 +32,7 @@ class ThreadExecutor final : public Executor {
   // Fails as PlaceThreads does, for example if a list of CPUs is malformed or not allowed.
   static absl::StatusOr<std::unique_ptr<ThreadExecutor>> Create(const ThreadExecutorOptions& options);
   // Ends the process where Create would fail.
-  explicit ThreadExecutor(ThreadExecutorOptions options);
+  explicit ThreadExecutor(const ThreadExecutorOptions& options);
   // `placement` is what PlaceThreads has returned for these options, or the default.
   ThreadExecutor(ThreadExecutorOptions options, const ThreadPlacement& placement);
   ~ThreadExecutor() override;

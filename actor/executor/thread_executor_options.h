@@ -36,9 +36,6 @@ struct ThreadExecutorOptions {
     bool busy_wait = false;
   };
   std::vector<Dispatcher> dispatchers = {};
-  // The names of Dispatcher and `dispatchers` in release 0.1. The executor starts the entries of both lists.
-  using Pool = Dispatcher;
-  std::vector<Pool> pools = {};
   // The number of actors that may have a thread of their own at the same time.
   int pinned_limit = 64;
   // Binds each shared worker to one CPU (thread_placement.h). Threads that a handler starts need an UnpinnedScope.
@@ -51,12 +48,6 @@ struct ThreadExecutorOptions {
   // The threads for RunInBackground, and what is added to their niceness. Without any, it uses the blocking threads.
   int background_threads = 0;
   int background_nice = 10;
-
-  std::vector<Dispatcher> AllDispatchers() const {
-    std::vector<Dispatcher> all = dispatchers;
-    all.insert(all.end(), pools.begin(), pools.end());
-    return all;
-  }
 };
 
 }  // namespace troupe

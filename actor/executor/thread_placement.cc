@@ -27,7 +27,7 @@ std::string CpusAre(const std::vector<int>& cpus) {
 
 bool AsksForCpus(const ThreadExecutorOptions& options) {
   const auto has_cpus = [](const ThreadExecutorOptions::Dispatcher& dispatcher) { return !dispatcher.cpus.empty(); };
-  return options.pin_workers || !options.cpus.empty() || std::ranges::any_of(options.AllDispatchers(), has_cpus);
+  return options.pin_workers || !options.cpus.empty() || std::ranges::any_of(options.dispatchers, has_cpus);
 }
 
 // Hands out the allowed CPUs.
@@ -66,7 +66,7 @@ class CpuPlanner {
 
   absl::StatusOr<std::vector<WorkerPlacement>> Reserve(const ThreadExecutorOptions::Dispatcher& dispatcher) {
     if (dispatcher.workers <= 0) return absl::InvalidArgumentError("it needs a worker");
-    // Releases have accepted a repeated name, whose workers never get an actor.
+    // The workers of a repeated name never get an actor, which only matters if they take CPUs away from others.
     if (!dispatcher_names_.insert(dispatcher.name).second && !dispatcher.cpus.empty()) {
       return absl::InvalidArgumentError("an earlier one has this name, and would get its actors; rename one");
     }
@@ -125,7 +125,7 @@ absl::StatusOr<ThreadPlacement> PlaceThreads(const ThreadExecutorOptions& option
   }
   CpuPlanner planner(options.topology, allowed);
   ThreadPlacement placement;
-  for (const ThreadExecutorOptions::Dispatcher& dispatcher : options.AllDispatchers()) {
+  for (const ThreadExecutorOptions::Dispatcher& dispatcher : options.dispatchers) {
     absl::StatusOr<std::vector<WorkerPlacement>> workers = planner.Reserve(dispatcher);
     if (!workers.ok()) {
       return absl::Status(workers.status().code(),

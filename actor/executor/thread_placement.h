@@ -25,7 +25,7 @@ struct WorkerPlacement {
 // The default binds nothing.
 struct ThreadPlacement {
   std::vector<WorkerPlacement> workers;  // the shared ones
-  // In the order of ThreadExecutorOptions::AllDispatchers. Empty for a dispatcher without CPUs of its own.
+  // In the order of ThreadExecutorOptions::dispatchers. Empty for a dispatcher without CPUs of its own.
   std::vector<std::vector<WorkerPlacement>> dispatchers;
   // For the threads that have no CPUs above. Empty if they may use all.
   std::vector<int> other_cpus;

@@ -85,8 +85,7 @@ TEST(ThreadPlacementTest, AListLimitsTheSharedWorkersWithOrWithoutPinning) {
 
 TEST(ThreadPlacementTest, ADispatcherHasItsCpusToItselfAndTheirCoresAreUsedLast) {
   const ThreadPlacement placement =
-      Place({.dispatchers = {{.name = "reports"}},
-             .pools = {{.name = "quotes", .workers = 2, .cpus = "0-1", .busy_wait = true}},
+      Place({.dispatchers = {{.name = "reports"}, {.name = "quotes", .workers = 2, .cpus = "0-1", .busy_wait = true}},
              .pin_workers = true},
             "0-2,32,64-66")
           .value();
@@ -126,15 +125,9 @@ TEST(ThreadPlacementTest, ASystemWithoutAffinityRefusesEachWayToAskForCpus) {
 
 TEST(ThreadPlacementTest, ARepeatedNameIsRefusedIfItWouldWasteCpus) {
   const auto error = [](const ThreadExecutorOptions& options) { return Place(options, "0-3").status().ToString(); };
-  EXPECT_THAT(error({.dispatchers = {{.name = "a"}}, .pools = {{.name = "a", .cpus = "1"}}}),
+  EXPECT_THAT(error({.dispatchers = {{.name = "a"}, {.name = "a", .cpus = "1"}}}),
               HasSubstr("a: an earlier one has this name"));
-  EXPECT_EQ(error({.dispatchers = {{.name = "a"}, {.name = "a"}}}), "OK") << "as in the releases";
-}
-
-TEST(ThreadPlacementTest, ReleasedOptionsKeepTheirPositions) {
-  const ThreadExecutorOptions options{1, 2, 3, 4, 5, absl::Seconds(6), {{"a", 7, 8}}, {}, 9};
-  EXPECT_EQ(options.dispatchers.at(0).messages_per_turn, 8);
-  EXPECT_EQ(options.pinned_limit, 9);
+  EXPECT_EQ(error({.dispatchers = {{.name = "a"}, {.name = "a"}}}), "OK");
 }
 
 }  // namespace

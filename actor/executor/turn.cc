@@ -19,9 +19,9 @@ constinit thread_local bool runs_callbacks = false;
 constinit thread_local TurnMark turn_mark;
 constinit thread_local ThisWorker this_worker;
 
-bool MayWait() { return waiting_allowed || (!InActorTurn() && !waiting_forbidden); }
 void CheckMayWait() {
-  CHECK(MayWait()) << "a wait in an actor's turn or a timer's callback holds up others; use Context::Then";
+  const bool may_wait = waiting_allowed || (!InActorTurn() && !waiting_forbidden);
+  CHECK(may_wait) << "a wait in an actor's turn or a timer's callback holds up others; use Context::Then";
   if (OutsideBatch::IsOpen()) OutsideBatch::Flush();
 }
 void ForbidWaiting() { waiting_forbidden = true; }

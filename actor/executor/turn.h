@@ -51,8 +51,6 @@ class CauseScope {
 // Ends the process if this thread must not wait: it is in a turn, or ForbidWaiting was called, and not AllowWaiting.
 // Otherwise schedules the actors that its OutsideBatch holds, since the wait may be for them.
 void CheckMayWait();
-// Whether CheckMayWait would pass.
-bool MayWait();
 // Makes a wait on this thread end the process from now on, since others wait for this thread.
 void ForbidWaiting();
 // Allows waits in turns on this thread, since they hold up no other actor.

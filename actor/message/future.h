@@ -18,19 +18,14 @@ namespace internal {
 template <typename R>
 class FutureAwaiter;
 
-// A library may specialize this base class to add members to the futures of its own result types.
-template <typename R>
-class FutureExtension {};
-
 }  // namespace internal
 
 // The asker's end of an answer. A Future always ends in an Outcome, at the latest at the deadline of the ask. Dropping
 // it drops the answer.
 template <typename R>
-class [[nodiscard]] Future : public internal::FutureExtension<R> {
+class [[nodiscard]] Future {
  public:
   explicit Future(internal::FutureRef<R> state) : state_(std::move(state)) {}
-  using internal::FutureExtension<R>::operator=;
 
   // Blocks this thread until the outcome is there. Must not be called in an actor's turn (checked), unless the actor is
   // pinned to a thread of its own (dispatch.h). An answer cannot come in a client's callback, or in a process that was
@@ -53,8 +48,6 @@ class [[nodiscard]] Future : public internal::FutureExtension<R> {
   void ThenAnswer(std::unique_ptr<internal::Waiter<R>> waiter) && { state_->Then(std::move(waiter)); }
 
  private:
-  friend class internal::FutureExtension<R>;
-
   internal::FutureRef<R> state_;
 };
 

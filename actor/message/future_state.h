@@ -128,14 +128,12 @@ class FutureState final : public Deadline {
     }
   }
 
-  Outcome<R> Wait() { return std::move(WaitInPlace()); }
-  // Like Wait, but leaves the outcome here, so it may be called again.
-  Outcome<R>& WaitInPlace() {
+  Outcome<R> Wait() {
     if (!resolved()) {
       if (absl::Status hopeless = CheckAnswerCanCome(home_); !hopeless.ok()) Resolve(std::move(hopeless));
     }
     WaitForBits(flags_, kReady, kAsleep);
-    return *outcome_;
+    return *std::move(outcome_);
   }
   // Takes the outcome; the asker may call this once. Empty if the outcome is not there yet.
   std::optional<Outcome<R>> TakeIfReady() {

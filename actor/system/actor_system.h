@@ -97,11 +97,6 @@ class ActorSystem {
     if (!token.ok()) return token.status();
     return Registration(host_.names(), name, *token);
   }
-  // The name of RegisterScoped in release 0.1.
-  template <typename A>
-  absl::StatusOr<Registration> Claim(const std::string& name, const Address<A>& address) {
-    return RegisterScoped(name, address);
-  }
   // The actor that is registered under this name. Fails with kNotFound if there is none, with kFailedPrecondition if it
   // is not an A.
   template <typename A>

@@ -67,11 +67,6 @@ absl::Status CheckActorCall(const actor::v1::Call& call) {
   if (call.json().size() + call.protobuf().size() > kMaxActorPayloadBytes) {
     return NotDeliveredError(absl::OutOfRangeError("the payload exceeds the limit of 1 MiB"), CallError::TOO_LARGE);
   }
-  // A node of an earlier release would ignore the key.
-  if (!call.idempotency_key().empty() && !ActorApi::IsVirtual(call.actor())) {
-    return NotDeliveredError(absl::InvalidArgumentError("only a durable actor (TYPE:ID) accepts an idempotency key"),
-                             CallError::MALFORMED);
-  }
   return absl::OkStatus();
 }
 

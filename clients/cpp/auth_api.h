@@ -44,11 +44,9 @@ class AuthApi {
   // The token stops working on all nodes within 5 s.
   virtual absl::Status RevokeToken(const std::string& id, absl::Duration timeout) = 0;
 
-  // Adds the users and roles of an etcd snapshot. It may be repeated. It has a default, so that older fakes compile.
+  // Adds the users and roles of an etcd snapshot. It may be repeated.
   virtual absl::StatusOr<auth::v1::ImportEtcdUsersResponse> ImportEtcdUsers(
-      const auth::v1::ImportEtcdUsersRequest& /*request*/, absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("this AuthApi cannot import etcd's users");
-  }
+      const auth::v1::ImportEtcdUsersRequest& request, absl::Duration timeout) = 0;
 };
 
 }  // namespace troupe

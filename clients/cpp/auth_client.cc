@@ -10,8 +10,7 @@ namespace troupe {
 using AuthStub = auth::v1::AuthService::Stub;
 
 AuthClient::AuthClient(std::vector<std::string> endpoints, ClientOptions options)
-    : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)),
-                                             "a release without users and roles")) {}
+    : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 AuthClient::~AuthClient() = default;
 
@@ -25,11 +24,7 @@ absl::StatusOr<auth::v1::ListRolesResponse> AuthClient::ListRoles(absl::Duration
 
 absl::StatusOr<auth::v1::Role> AuthClient::UpdateRole(const auth::v1::UpdateRoleRequest& request,
                                                       absl::Duration timeout) {
-  absl::StatusOr<auth::v1::Role> role = calls_->Call(&AuthStub::UpdateRole, request, {timeout, RetryIfNotApplied});
-  if (!role.ok() || request.grant().manage().empty() || !role->permissions().manage().empty()) return role;
-  return absl::UnimplementedError(
-      "the node runs a release without the permission manage, and has applied only the rest of the change; upgrade all "
-      "nodes, run `troupe upgrade finalize`, and grant it again");
+  return calls_->Call(&AuthStub::UpdateRole, request, {timeout, RetryIfNotApplied});
 }
 
 absl::Status AuthClient::DeleteRole(const std::string& name, absl::Duration timeout) {
@@ -44,11 +39,7 @@ absl::StatusOr<auth::v1::ListUsersResponse> AuthClient::ListUsers(absl::Duration
 
 absl::StatusOr<auth::v1::User> AuthClient::UpdateUser(const auth::v1::UpdateUserRequest& request,
                                                       absl::Duration timeout) {
-  absl::StatusOr<auth::v1::User> user = calls_->Call(&AuthStub::UpdateUser, request, {timeout, RetryIfNotApplied});
-  if (!user.ok() || !request.has_grant_keyspace() || user->has_keyspace()) return user;
-  return absl::UnimplementedError(
-      "the node runs a release without keyspaces, and has applied only the rest of the change; upgrade all nodes, run "
-      "`troupe upgrade finalize`, and grant the keyspace again");
+  return calls_->Call(&AuthStub::UpdateUser, request, {timeout, RetryIfNotApplied});
 }
 
 absl::Status AuthClient::DeleteUser(const std::string& name, absl::Duration timeout) {

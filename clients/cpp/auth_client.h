@@ -6,7 +6,7 @@
 //   Threads:  any.
 //   Failover: a call moves to the next endpoint if a node is unreachable, unavailable or too old for the call. A change
 //             is never sent again once it may have been made.
-//   Errors:   as in auth.proto. UNIMPLEMENTED if only nodes of earlier releases answer.
+//   Errors:   as in auth.proto.
 //
 // Read next: auth_api.h.
 #ifndef TROUPE_CLIENTS_CPP_AUTH_CLIENT_H_

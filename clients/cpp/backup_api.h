@@ -5,7 +5,6 @@
 #define TROUPE_CLIENTS_CPP_BACKUP_API_H_
 
 #include <cstdint>
-#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -49,19 +48,6 @@ class BackupApi {
     std::string value;
     uint64_t version = 0;
     uint64_t ttl_ms = 0;
-  };
-  struct Part {
-    std::vector<Key> keys;
-    bool more = false;
-    bool same = false;
-    std::string last_key;      // after which the next part begins
-    uint64_t leased_keys = 0;  // left out, since they are attached to a lease
-  };
-  struct PartQuery {
-    uint32_t bucket = 0;
-    uint64_t moment = 0;
-    std::string after = {};
-    std::optional<uint64_t> known_hash = std::nullopt;
   };
   // The cluster's own data, such as users and roles.
   struct SystemRow {
@@ -121,72 +107,35 @@ class BackupApi {
   virtual absl::StatusOr<ShardCopies> VerifyShard(uint32_t shard, uint64_t place, absl::Duration timeout) = 0;
   // Gives what is damaged in a node's files; empty if nothing is.
   virtual absl::StatusOr<std::string> VerifyFiles(const std::string& node, absl::Duration timeout) = 0;
-  virtual absl::StatusOr<HeldShard> HoldShard(uint32_t shard, absl::Duration timeout) = 0;
-  // With HoldShardRequest.live_position, which makes reading system rows faster once shards have split.
-  virtual absl::StatusOr<HeldShard> HoldLiveShard(uint32_t position, absl::Duration timeout) {
-    return HoldShard(position, timeout);
-  }
-  virtual absl::StatusOr<Part> ReadBucket(const PartQuery& query, absl::Duration timeout) = 0;
+  // Holds the shard that is at this position now.
+  virtual absl::StatusOr<HeldShard> HoldShard(uint32_t position, absl::Duration timeout) = 0;
   virtual absl::Status RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) = 0;
 
-  // The others have defaults so that implementations written for release 0.2 still compile.
-
-  virtual absl::StatusOr<SystemPart> ReadSystemRows(const SystemQuery& /*query*/, absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("system rows are not supported");
-  }
+  virtual absl::StatusOr<SystemPart> ReadSystemRows(const SystemQuery& query, absl::Duration timeout) = 0;
   // Writes all rows, whose keys share a hash tag. Returns false, and writes none, if one of them exists.
-  virtual absl::StatusOr<bool> RestoreSystemRows(const std::vector<SystemRow>& /*rows*/, absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("system rows are not supported");
-  }
+  virtual absl::StatusOr<bool> RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) = 0;
   // Raises every shard's revision far above this one. Returns a revision that all shards have passed.
-  virtual absl::StatusOr<uint64_t> RaiseRevisions(uint64_t /*highest_old_revision*/, absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("raising revisions is not supported");
-  }
-  // Reads a part of a held shard. After kUnimplemented or kFailedPrecondition (below cluster version 9), use
-  // ReadBucket.
-  virtual absl::StatusOr<ShardPart> ReadShard(const ShardQuery& /*query*/, absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("reading a whole shard is not supported");
-  }
-  // Adds the next part of a held shard to the previous result, which is empty at first. Errors as ReadShard.
-  virtual absl::StatusOr<ShardHashes> HashShard(uint32_t /*shard*/, uint64_t /*moment*/,
-                                                const ShardHashes& /*previous*/, absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("hashing a whole shard is not supported");
-  }
+  virtual absl::StatusOr<uint64_t> RaiseRevisions(uint64_t highest_old_revision, absl::Duration timeout) = 0;
+  // Reads a part of a held shard.
+  virtual absl::StatusOr<ShardPart> ReadShard(const ShardQuery& query, absl::Duration timeout) = 0;
+  // Adds the next part of a held shard to the previous result, which is empty at first.
+  virtual absl::StatusOr<ShardHashes> HashShard(uint32_t shard, uint64_t moment, const ShardHashes& previous,
+                                                absl::Duration timeout) = 0;
 
   // Holds all shards at one point in time, and returns them in order. Their moments outlast changes of leader.
-  // kUnimplemented or kFailedPrecondition below cluster version 11.
-  virtual absl::StatusOr<std::vector<HeldShard>> OpenSnapshot(absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("snapshots of the cluster are not supported");
-  }
+  virtual absl::StatusOr<std::vector<HeldShard>> OpenSnapshot(absl::Duration timeout) = 0;
 
-  // Writes the keys that do not exist. A node before release 0.5 acts as for RestoreKeys, and all counts are 0.
-  virtual absl::StatusOr<RestoredKeys> RestoreMissingKeys(const std::vector<Key>& keys, absl::Duration timeout) {
-    if (absl::Status written = RestoreKeys(keys, timeout); !written.ok()) return written;
-    return RestoredKeys();
-  }
+  // Writes the keys that do not exist.
+  virtual absl::StatusOr<RestoredKeys> RestoreMissingKeys(const std::vector<Key>& keys, absl::Duration timeout) = 0;
   // Stores `record` if the cluster's has the same ID or the ID `replaces`, and returns the cluster's. An empty record
-  // only reads. It needs cluster version 12.
-  virtual absl::StatusOr<RestoreRecord> RecordRestore(const RestoreRecord& /*record*/, uint64_t /*replaces*/,
-                                                      absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("recording a restore is not supported");
-  }
+  // only reads.
+  virtual absl::StatusOr<RestoreRecord> RecordRestore(const RestoreRecord& record, uint64_t replaces,
+                                                      absl::Duration timeout) = 0;
 
-  // The rest needs cluster version 10. backup.proto describes these calls.
-  virtual absl::Status PauseDelivery(uint64_t /*token*/, absl::Duration /*pause*/, absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("durable actors are not supported");
-  }
-  virtual absl::Status ResumeDelivery(uint64_t /*token*/, absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("durable actors are not supported");
-  }
   // Returns the key of a conflicting row; empty if there is none.
-  virtual absl::StatusOr<std::string> RestoreActorRows(std::span<const SystemRow> /*rows*/,
-                                                       absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("durable actors are not supported");
-  }
-  virtual absl::StatusOr<ActorRestoreMark> TrackActorRestore(const ActorRestoreMark& /*reached*/,
-                                                             absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("durable actors are not supported");
-  }
+  virtual absl::StatusOr<std::string> RestoreActorRows(std::span<const SystemRow> rows, absl::Duration timeout) = 0;
+  virtual absl::StatusOr<ActorRestoreMark> TrackActorRestore(const ActorRestoreMark& reached,
+                                                             absl::Duration timeout) = 0;
 };
 
 }  // namespace troupe

@@ -7,12 +7,9 @@
 #include "clients/cpp/internal/calls/client_keys.h"
 #include "clients/cpp/internal/calls/client_leases.h"
 #include "clients/cpp/internal/calls/client_locks.h"
-#include "clients/cpp/internal/calls/request_wire.h"
 #include "clients/cpp/internal/calls/resuming_watch.h"
 #include "clients/cpp/internal/calls/retrying_calls.h"
-#include "clients/cpp/internal/calls/version_gate.h"
 #include "clients/cpp/internal/calls/wire.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "troupe/actor/v1/actor.grpc.pb.h"
 #include "troupe/cluster/v1/cluster.grpc.pb.h"
 
@@ -20,32 +17,16 @@ namespace troupe {
 namespace {
 
 using ClusterStub = cluster::v1::ClusterService::Stub;
-using KvStub = kv::v1::KvService::Stub;
-
-absl::StatusOr<uint32_t> FetchClusterVersion(RetryingCalls& calls, absl::Duration timeout) {
-  // Every user may read the limits, but only some the status.
-  const absl::Time deadline = absl::Now() + timeout;
-  const auto limits = calls.Call(&KvStub::GetLimits, {}, {timeout, RetryOrSkipOlder});
-  if (!limits.ok() && !absl::IsUnimplemented(limits.status())) return limits.status();
-  if (limits.ok() && limits->cluster_version() != 0) return limits->cluster_version();
-
-  const auto status = calls.Call(&ClusterStub::GetStatus, {}, {deadline - absl::Now(), RetryOrSkipOlder});
-  if (!status.ok()) return status.status();
-  // Release 0.2 reports no version.
-  return std::max(status->cluster_version(), kOldestClusterVersion);
-}
 
 KnownNodes NodesKnownTo(Sessions& sessions) {
   return {std::bind_front(&Sessions::Addresses, &sessions), std::bind_front(&Sessions::ExpectedAt, &sessions)};
 }
 
-// For watches, leases, locks and range deletes. They need no VersionGate, because an older node does not have these
-// methods, and a newer one checks the cluster version.
+// For watches, leases, locks and range deletes.
 std::unique_ptr<RetryingCalls> MakeCoordinationCalls(Sessions& sessions) {
   KnownNodes nodes = NodesKnownTo(sessions);
   nodes.refresh = std::bind_front(&Sessions::RefreshNodes, &sessions);
-  const auto too_old = [](const std::string& node) { return NodeTooOld("this request", kCoordinationVersion, node); };
-  return std::make_unique<RetryingCalls>(std::move(nodes), sessions.channels(), RetryIfTransient, too_old);
+  return std::make_unique<RetryingCalls>(std::move(nodes), sessions.channels(), RetryIfTransient);
 }
 
 }  // namespace
@@ -53,9 +34,7 @@ std::unique_ptr<RetryingCalls> MakeCoordinationCalls(Sessions& sessions) {
 Client::Client(std::vector<std::string> endpoints) : Client(std::move(endpoints), ClientOptions()) {}
 
 Client::Client(std::vector<std::string> endpoints, ClientOptions options)
-    : version_gate_(std::make_unique<VersionGate>(
-          [this](absl::Duration timeout) { return FetchClusterVersion(*unary_, timeout); })),
-      keys_(std::make_unique<Keys>(ClientTarget(std::move(endpoints), std::move(options)))),
+    : keys_(std::make_unique<Keys>(ClientTarget(std::move(endpoints), std::move(options)))),
       unary_(std::make_unique<RetryingCalls>(NodesKnownTo(keys_->sessions), keys_->sessions.channels(),
                                              RetryIfUnavailable)),
       backup_(std::make_unique<ClientBackup>(*unary_)),
@@ -64,20 +43,13 @@ Client::Client(std::vector<std::string> endpoints, ClientOptions options)
       leases_(std::make_unique<ClientLeases>(*failover_, keys_->sessions.ids())),
       locks_(std::make_unique<ClientLocks>(*failover_, keys_->sessions.ids())) {}
 
-Client::~Client() {
-  if (internal::GrpcIsInherited()) return;
-  version_gate_->CancelCalls();
-  unary_->CancelCalls();
-  version_gate_->Close();
-}
+Client::~Client() = default;
 
 BackupApi& Client::backup() { return *backup_; }
 
 bool Client::AwaitCalls(absl::Duration timeout) {
   if (internal::GrpcIsInherited()) return false;
-  const absl::Time deadline = absl::Now() + timeout;
-  return version_gate_->AwaitNone(timeout) &&
-         keys_->sessions.AwaitNone(std::max(deadline - absl::Now(), absl::ZeroDuration()));
+  return keys_->sessions.AwaitNone(std::max(timeout, absl::ZeroDuration()));
 }
 
 absl::StatusOr<KvApi::ClusterStatus> Client::GetStatus(absl::Duration timeout) {
@@ -157,7 +129,6 @@ void Client::CancelCalls() {
   if (internal::GrpcIsInherited()) return;
   failover_->CancelCalls();
   watch_calls_->CancelCalls();
-  version_gate_->CancelCalls();
   keys_->sessions.CancelCalls();
   unary_->CancelCalls();
 }

@@ -37,7 +37,6 @@
 namespace troupe {
 
 class RetryingCalls;
-class VersionGate;
 
 class Client final : public KvApi, public CoordinationApi {
  public:
@@ -56,7 +55,6 @@ class Client final : public KvApi, public CoordinationApi {
                        const ReadOptions& options = {}) override;
   Future<Written> Set(std::string_view key, std::string_view value, const SetOptions& options = {},
                       absl::Duration timeout = kTimeout) override;
-  using KvApi::Set;
   Future<Deleted> Delete(std::string_view key, const Condition& condition = {},
                          absl::Duration timeout = kTimeout) override;
   Future<Incremented> Increment(std::string_view key, int64_t by = 1, absl::Duration timeout = kTimeout) override;
@@ -98,12 +96,6 @@ class Client final : public KvApi, public CoordinationApi {
  private:
   struct Keys;
 
-  Future<KeyValue> StartGet(std::string_view key, absl::Duration timeout, const ReadOptions& options = {});
-  Future<Written> StartSet(std::string_view key, std::string_view value, const SetOptions& options,
-                           absl::Duration timeout);
-  Future<Incremented> StartIncrement(std::string_view key, int64_t by, absl::Duration ttl, absl::Duration timeout);
-
-  const internal::ClientPtr<VersionGate> version_gate_;  // outlives the calls, whose callbacks may use it
   const internal::ClientPtr<Keys> keys_;
   const internal::ClientPtr<RetryingCalls> unary_;
   const internal::ClientPtr<BackupApi> backup_;

@@ -1,8 +1,6 @@
 // Transactions, range deletes, watches, leases and locks. Client makes these calls over the network; tests can fake
 // them.
 //
-//   Version: all of them, and Set with a lease, need cluster version 8. Before that they change nothing, and fail with
-//            a FAILED_PRECONDITION that says how to upgrade.
 //   Errors:  as in kv.proto and coordination.proto. OutcomeUnknown (kv_api.h) applies.
 //   Waiting: Commit returns a Future, like the other writes. All other calls block.
 //

@@ -8,7 +8,6 @@
 #ifndef TROUPE_CLIENTS_CPP_KV_API_H_
 #define TROUPE_CLIENTS_CPP_KV_API_H_
 
-#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -22,7 +21,6 @@
 #include "absl/time/time.h"
 #include "actor/message/future.h"
 #include "clients/cpp/backup_api.h"
-#include "clients/cpp/blocking_result.h"
 #include "kvstore/keyspace/condition.h"
 
 namespace troupe {
@@ -51,8 +49,6 @@ class KvApi {
 
   // A key with its last write, as it was when its shard had this revision.
   struct KeyValue {
-    static constexpr bool kBlockingResult = true;  // see blocking_result.h
-
     std::string key;
     std::string value;
     uint64_t version = 0;
@@ -76,8 +72,6 @@ class KvApi {
   };
 
   struct Written {
-    static constexpr bool kBlockingResult = true;  // see blocking_result.h
-
     uint64_t version = 0;  // 0 if a key was removed
     uint32_t shard = 0;
     uint64_t revision = 0;
@@ -100,15 +94,12 @@ class KvApi {
   };
 
   struct Deleted {
-    static constexpr bool kBlockingResult = true;  // see blocking_result.h
-
     bool existed = false;
     uint32_t shard = 0;
     uint64_t revision = 0;
   };
 
-  // Restricts and orders the keys of a prefix. Any but the default needs cluster version 11, and fails with
-  // FAILED_PRECONDITION before that.
+  // Restricts and orders the keys of a prefix.
   struct KeyRange {
     std::string from = {};  // the lowest key, included; empty for no bound
     std::string to = {};    // all keys are below this one; empty for no bound
@@ -138,8 +129,8 @@ class KvApi {
     std::string after;  // begins after this key; in reverse, below it
     bool keys_only = false;
     KeyRange range = {};
-    // Reads all shards at one point in time, which needs cluster version 11. Such a scan cannot resume: if it is
-    // interrupted after its first key, it fails with ABORTED.
+    // Reads all shards at one point in time. Such a scan cannot resume: if it is interrupted after its first key, it
+    // fails with ABORTED.
     bool snapshot = false;
   };
 
@@ -158,7 +149,7 @@ class KvApi {
     // The node's data directory; empty when the node keeps its data in memory.
     std::string data_dir;
     uint32_t format = 0;
-    // "off", "transitional" or "required"; empty for a node of release 0.2.
+    // "off", "transitional" or "required".
     std::string tls_mode;
   };
 
@@ -180,7 +171,7 @@ class KvApi {
     uint64_t actors = 0;
     uint64_t actor_restarts = 0;
     uint64_t dead_letters = 0;
-    // See GetStatusResponse in cluster.proto. A node of release 0.2 leaves all of the following at zero.
+    // See GetStatusResponse in cluster.proto.
     bool balanced = false;
     uint32_t under_replicated_shards = 0;
     uint32_t moves_active = 0;
@@ -195,12 +186,12 @@ class KvApi {
     uint64_t transaction_locks = 0;
     uint64_t requests_waiting_for_locks = 0;
     absl::Duration oldest_transaction_lock = {};
-    // The number of shards when all splits are done, and until then the state of the current split. Since release 0.6.
+    // The number of shards when all splits are done, and until then the state of the current split.
     uint32_t wanted_shards = 0;
     std::string split = {};
-    // The keys in etcd keyspaces, which approximate_keys leaves out. Since release 0.7.
+    // The keys in etcd keyspaces, which approximate_keys leaves out.
     uint64_t keyspace_keys = 0;
-    // The disk space of the history of watches, which approximate_bytes leaves out. Since release 0.7.
+    // The disk space of the history of watches, which approximate_bytes leaves out.
     uint64_t history_bytes = 0;
   };
 
@@ -214,7 +205,7 @@ class KvApi {
     uint64_t incarnation = 0;
     // The time that the member has been in this state, as seen by the node that answered.
     absl::Duration since;
-    // Whether the node is drained, so that it leads no shards. Since release 0.7.
+    // Whether the node is drained, so that it leads no shards.
     bool drained = false;
   };
 
@@ -235,7 +226,7 @@ class KvApi {
     bool serving = false;
     // How many entries of its log the copy that is furthest behind lacks, as the leader knows.
     uint64_t entries_behind = 0;
-    // The estimated disk space of one replica, and the part of it that is the history of watches. Since release 0.7.
+    // The estimated disk space of one replica, and the part of it that is the history of watches.
     uint64_t size_bytes = 0;
     uint64_t history_bytes = 0;
   };
@@ -340,9 +331,8 @@ class KvApi {
                                  absl::Duration timeout = kTimeout) = 0;
   // Adds to a whole number; a key that does not exist counts as 0.
   virtual Future<Incremented> Increment(std::string_view key, int64_t by = 1, absl::Duration timeout = kTimeout) = 0;
-  // Like Increment. If the call creates the key, the key expires after `ttl`; an existing key keeps its TTL. Before
-  // cluster version 6 it writes nothing, and fails with a FAILED_PRECONDITION that has no KeyState. Subclasses that do
-  // not override it fail with UNIMPLEMENTED.
+  // Like Increment. If the call creates the key, the key expires after `ttl`; an existing key keeps its TTL.
+  // Subclasses that do not override it fail with UNIMPLEMENTED.
   virtual Future<Incremented> IncrementWithTtl(std::string_view key, int64_t by, absl::Duration ttl,
                                                absl::Duration timeout = kTimeout);
   // Changes when a key ends, and nothing else: after `ttl` from now, or never if that is zero. kNotFound if there is no
@@ -352,11 +342,10 @@ class KvApi {
   virtual Future<std::vector<std::optional<KeyValue>>> BatchGet(const std::vector<std::string>& keys,
                                                                 absl::Duration timeout = kTimeout) = 0;
   // Like BatchGet, but reads up to 1,000 keys at one point in time, and does not report their leases. OUT_OF_RANGE if
-  // the values exceed 2 MiB, and FAILED_PRECONDITION before cluster version 11. Subclasses that do not override it fail
-  // with UNIMPLEMENTED.
+  // the values exceed 2 MiB. Subclasses that do not override it fail with UNIMPLEMENTED.
   virtual Future<std::vector<std::optional<KeyValue>>> GetTogether(const std::vector<std::string>& keys,
                                                                    absl::Duration timeout = kTimeout);
-  // Does all writes or none. Before cluster version 11, the keys must share a {tag}.
+  // Does all writes or none.
   virtual Future<std::vector<Written>> WriteTogether(std::vector<Write> writes, absl::Duration timeout = kTimeout) = 0;
   // Does each write for itself, and tells how each has ended.
   virtual Future<std::vector<absl::StatusOr<Written>>> WriteEach(std::vector<Write> writes,
@@ -377,19 +366,6 @@ class KvApi {
   virtual absl::StatusOr<EventPage> ListEvents(const EventQuery& query, absl::Duration timeout) = 0;
 
   virtual BackupApi& backup() = 0;
-
-  // The names and the blocking Set of release 0.1. Set is a template so that a braced list still means SetOptions.
-  using Entry = KeyValue;
-  using Node = NodeView;
-  using Member = MemberView;
-  using Shard = ShardView;
-  using ShardMap = ShardMapView;
-  using ActorInfo = ActorView;
-  template <std::same_as<Condition> C>
-  absl::StatusOr<Written> Set(std::string_view key, std::string_view value, const C& condition,
-                              absl::Duration timeout) {
-    return Set(key, value, {condition}, timeout);
-  }
 };
 
 // The state of the key that a NOT_FOUND or FAILED_PRECONDITION is about; none when the status carries none.

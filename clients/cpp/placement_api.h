@@ -31,7 +31,7 @@ class PlacementApi {
   virtual absl::StatusOr<cluster::v1::Upgrade> GetUpgrade(absl::Duration timeout) = 0;
   // Raises the cluster version. After that, the nodes cannot be rolled back.
   virtual absl::StatusOr<cluster::v1::Upgrade> FinalizeUpgrade(absl::Duration timeout) = 0;
-  // Reserves disk space for a restore, for 30 s. kUnimplemented from nodes of release 0.6 or earlier.
+  // Reserves disk space for a restore, for 30 s.
   virtual absl::StatusOr<cluster::v1::ReserveSpaceResponse> ReserveSpace(
       const cluster::v1::ReserveSpaceRequest& /*request*/, absl::Duration /*timeout*/) {
     return absl::UnimplementedError("this PlacementApi cannot reserve space");

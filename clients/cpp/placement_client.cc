@@ -23,8 +23,7 @@ class PlacementClient::Endpoints {
       : configured_(target.endpoints),
         endpoints_only_(target.options.endpoints_only),
         calls_({std::bind_front(&Endpoints::Addresses, this), std::bind_front(&Endpoints::ExpectedAt, this)},
-               std::make_shared<ChannelFactory>(target.options, target.endpoints), RetryOrSkipOlder,
-               RetryingCalls::NodeRuns("release 0.2 or earlier, which lacks this call")) {}
+               std::make_shared<ChannelFactory>(target.options, target.endpoints), RetryOrSkipOlder) {}
 
   RetryingCalls& calls() { return calls_; }
 
@@ -92,16 +91,7 @@ absl::StatusOr<cluster::v1::DecommissionNodeResponse> PlacementClient::Decommiss
 
 absl::Status PlacementClient::ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request,
                                                  absl::Duration timeout) {
-  const auto response = endpoints_->calls().Call(&PlacementStub::ConfigurePlacement, request, {timeout});
-  if (response.ok() && (request.has_shards() || request.auto_split()) && response->wanted_shards() == 0) {
-    return absl::FailedPreconditionError(
-        "the node's release cannot split shards; upgrade every node, then run `troupe upgrade finalize`");
-  }
-  if (response.ok() && request.has_pace_catch_up() && !request.pace_catch_up() && !response->unpaced_catch_up()) {
-    return absl::FailedPreconditionError(
-        "the node's release cannot turn pacing off; upgrade every node, then run `troupe upgrade finalize`");
-  }
-  return response.status();
+  return endpoints_->calls().Call(&PlacementStub::ConfigurePlacement, request, {timeout}).status();
 }
 
 absl::StatusOr<cluster::v1::Upgrade> PlacementClient::GetUpgrade(absl::Duration timeout) {
@@ -114,10 +104,7 @@ absl::StatusOr<cluster::v1::Upgrade> PlacementClient::FinalizeUpgrade(absl::Dura
 
 absl::StatusOr<cluster::v1::ReserveSpaceResponse> PlacementClient::ReserveSpace(
     const cluster::v1::ReserveSpaceRequest& request, absl::Duration timeout) {
-  auto response = endpoints_->calls().Call(&PlacementStub::ReserveSpace, request, {timeout});
-  // The usual message names the release that lacked the whole service.
-  if (!absl::IsUnimplemented(response.status())) return response;
-  return absl::UnimplementedError("the node runs release 0.6 or earlier, which cannot reserve space");
+  return endpoints_->calls().Call(&PlacementStub::ReserveSpace, request, {timeout});
 }
 
 void PlacementClient::CancelCalls() { endpoints_->calls().CancelCalls(); }

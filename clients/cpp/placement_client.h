@@ -7,7 +7,7 @@
 //   Failover: a call moves to the next endpoint if a node is unreachable, unavailable or too old for the call. After a
 //             timeout, the following call starts at the next endpoint.
 //   Members:  DecommissionNode adds the other live members to the endpoints, because a decommissioned node exits.
-//   Errors:   as in placement.proto. UNIMPLEMENTED if only nodes of release 0.2 or earlier answer.
+//   Errors:   as in placement.proto.
 //
 // Read next: placement_api.h.
 #ifndef TROUPE_CLIENTS_CPP_PLACEMENT_CLIENT_H_

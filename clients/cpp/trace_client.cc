@@ -8,8 +8,7 @@
 namespace troupe {
 
 TraceClient::TraceClient(std::vector<std::string> endpoints, ClientOptions options)
-    : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)),
-                                             "a release without tracing")) {}
+    : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 TraceClient::~TraceClient() = default;
 

@@ -25,7 +25,7 @@ class TraceClient {
   TraceClient& operator=(const TraceClient&) = delete;
   ~TraceClient();
 
-  // Errors are as in tracing.proto, and UNIMPLEMENTED if only nodes of earlier releases answer.
+  // Errors are as in tracing.proto.
   absl::StatusOr<tracing::v1::GetTraceResponse> GetTrace(const std::string& trace_id, absl::Duration timeout);
 
   // Fails the calls in flight with CANCELLED.

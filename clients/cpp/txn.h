@@ -59,7 +59,7 @@ class Txn {
     std::string value;     // for a get; for an increment, the sum as decimal text
     uint64_t version = 0;  // the key's version after a get, put or increment
     uint32_t deleted = 0;  // the number of keys that a delete removed
-    // The key's shard, and its revision after the transaction. Nodes of release 0.3 leave both 0: see Result.
+    // The key's shard, and its revision after the transaction.
     uint32_t shard = 0;
     uint64_t revision = 0;
   };

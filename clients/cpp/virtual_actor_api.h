@@ -35,20 +35,14 @@ class VirtualActorApi {
   virtual absl::StatusOr<actor::v1::ReplayDeadLettersResponse> ReplayDeadLetters(
       const actor::v1::ReplayDeadLettersRequest& request, absl::Duration timeout) = 0;
   // Its own retries delete the actor once. To repeat it as safely, give the request an ID.
-  virtual absl::StatusOr<actor::v1::DeleteActorResponse> DeleteActor(const actor::v1::DeleteActorRequest& /*request*/,
-                                                                     absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("this VirtualActorApi cannot delete actors");
-  }
+  virtual absl::StatusOr<actor::v1::DeleteActorResponse> DeleteActor(const actor::v1::DeleteActorRequest& request,
+                                                                     absl::Duration timeout) = 0;
   // Removes a type that has no host and no actors from the listings.
-  virtual absl::StatusOr<actor::v1::ForgetTypeResponse> ForgetType(const actor::v1::ForgetTypeRequest& /*request*/,
-                                                                   absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("this VirtualActorApi cannot forget types");
-  }
+  virtual absl::StatusOr<actor::v1::ForgetTypeResponse> ForgetType(const actor::v1::ForgetTypeRequest& request,
+                                                                   absl::Duration timeout) = 0;
   // `timeout` includes the request's `wait_ms`.
-  virtual absl::StatusOr<actor::v1::ActorStatus> GetActorStatus(const actor::v1::GetActorStatusRequest& /*request*/,
-                                                                absl::Duration /*timeout*/) {
-    return absl::UnimplementedError("this VirtualActorApi cannot report an actor's status");
-  }
+  virtual absl::StatusOr<actor::v1::ActorStatus> GetActorStatus(const actor::v1::GetActorStatusRequest& request,
+                                                                absl::Duration timeout) = 0;
 };
 
 }  // namespace troupe

@@ -29,8 +29,7 @@ FailoverOptions LongChangeFailover(absl::Duration timeout) {
 }  // namespace
 
 VirtualActorClient::VirtualActorClient(std::vector<std::string> endpoints, ClientOptions options)
-    : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)),
-                                             "an earlier release, which lacks this call")) {}
+    : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 VirtualActorClient::~VirtualActorClient() = default;
 

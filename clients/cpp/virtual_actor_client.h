@@ -6,7 +6,7 @@
 //   Threads:  any.
 //   Failover: a call moves to the next endpoint if a node is unreachable, unavailable or too old for the call. After a
 //             timeout, the following call starts at the next endpoint.
-//   Errors:   as in virtual.proto. UNIMPLEMENTED if only nodes of earlier releases answer.
+//   Errors:   as in virtual.proto.
 //
 // Read next: virtual_actor_api.h.
 #ifndef TROUPE_CLIENTS_CPP_VIRTUAL_ACTOR_CLIENT_H_

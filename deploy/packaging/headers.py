@@ -4,12 +4,7 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-PUBLIC = re.compile(
-    r"troupe/(?!internal/).*|actor/.*"
-    # The paths that earlier releases documented.
-    r"|kvstore/client/.*|apps/library/.*|kvstore/keyspace/(content_hash|limits|shard_map|slots)\.h"
-    r"|cluster/(operators/actor_service|remote/wire_status|transport/tcp_transport)\.h"
-)
+PUBLIC = re.compile(r"troupe/(?!internal/).*|actor/.*")
 INCLUDE = re.compile(r'^#include "(.*)"', re.MULTILINE)
 
 

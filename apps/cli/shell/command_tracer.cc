@@ -42,8 +42,7 @@ absl::StatusOr<GetTraceResponse> FetchSettledTrace(CommandCall call, const Trace
 }
 
 std::string UnreadableTraceNote(const std::string& id, const absl::Status& error) {
-  std::string note = absl::StrCat("note: cannot read trace ", id, ": ", Harmless(std::string(error.message())));
-  if (absl::IsUnimplemented(error)) return note;
+  const std::string note = absl::StrCat("note: cannot read trace ", id, ": ", Harmless(std::string(error.message())));
   const char* const remedy = absl::IsPermissionDenied(error) || absl::IsUnauthenticated(error)
                                  ? "a user with the monitor permission can run"
                                  : "to try again";

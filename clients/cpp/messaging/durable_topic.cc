@@ -7,8 +7,6 @@
 #include "absl/time/clock.h"
 #include "clients/cpp/internal/messaging/handler_pool.h"
 #include "clients/cpp/internal/messaging/messaging_calls.h"
-#include "kvstore/keyspace/cluster_version.h"
-#include "troupe/kv/v1/kv.grpc.pb.h"
 #include "troupe/messaging/v1/durable_topics.grpc.pb.h"
 
 namespace troupe {
@@ -52,15 +50,6 @@ absl::StatusOr<bool> DurableTopicRef::Create(const TopicLimits& limits, absl::Du
   messaging::v1::CreateTopicRequest request;
   request.set_topic(name_);
   if (absl::Status valid = SetTopicLimits(limits, request); !valid.ok()) return valid;
-  if (request.max_age_ms() != 0 || request.max_bytes() != 0) {
-    // Release 0.3 would ignore these limits.
-    const absl::Time deadline = absl::Now() + timeout;
-    const auto node = calls_->Call(&kv::v1::KvService::Stub::GetLimits, {}, OwnerFailover(timeout));
-    if (!node.ok()) return node.status();
-    absl::Status supported = RequireVersion(node->cluster_version(), kDataRowsVersion, "retention by age or by bytes");
-    if (!supported.ok()) return supported;
-    timeout = deadline - absl::Now();
-  }
   const auto response = calls_->Change(&DurableTopicStub::CreateTopic, std::move(request), timeout);
   if (!response.ok()) return response.status();
   return response->created();

@@ -34,14 +34,14 @@ struct TopicRecord {
 // A topic drops its oldest records beyond any of these limits. A new one keeps 1,000,000, of any age and size.
 struct TopicLimits {
   std::optional<uint64_t> max_messages = {};
-  // For these two, zero means no limit. They need cluster version 11.
+  // For these two, zero means no limit.
   std::optional<absl::Duration> max_age = {};
   std::optional<uint64_t> max_bytes = {};
 };
 
 struct TopicAppendOptions {
   // 1 to 256 bytes. For 24 hours, a repeat by any client gets the first result and appends nothing. ALREADY_EXISTS if
-  // its records differ. Needs cluster version 12.
+  // its records differ.
   std::optional<std::string> idempotency_key = {};
 };
 
@@ -114,7 +114,7 @@ class DurableTopicRef {
   // Sets the cursor, also backwards. 0 means the oldest record.
   absl::Status Rewind(const std::string& consumer, uint64_t next, absl::Duration timeout = kTimeout) const;
   // Makes the cluster run the consumer, which sends each record to `method` of the durable actor ACTOR_TYPE:SUBJECT.
-  // Returns false if this feed exists, and ALREADY_EXISTS if the consumer has another. Needs cluster version 15.
+  // Returns false if this feed exists, and ALREADY_EXISTS if the consumer has another.
   absl::StatusOr<bool> Feed(const std::string& consumer, const std::string& actor_type, const std::string& method,
                             absl::Duration timeout = kTimeout) const;
   // Also ends the consumer's feed. Returns false if there is no such consumer.

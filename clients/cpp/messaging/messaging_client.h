@@ -9,7 +9,6 @@
 //   Failover: a call that fails at one endpoint is retried at the next within its timeout, and a change of a durable
 //             topic or state pool takes effect once. A loop must start within its timeout, and then outlasts outages.
 //   Errors:   as in proto/troupe/messaging/v1. OutcomeUnknown (kv_api.h) says whether the call may have had an effect.
-//             UNIMPLEMENTED if only nodes of earlier releases answer.
 //
 // Read next: durable_topic.h, state_pool.h, worker_pool.h.
 #ifndef TROUPE_CLIENTS_CPP_MESSAGING_MESSAGING_CLIENT_H_

@@ -61,7 +61,7 @@ class StatePoolRef {
   // A linearizable read. OUT_OF_RANGE if the value has more than 2 MiB.
   absl::StatusOr<Value> Get(const StatePath& path = {}, absl::Duration timeout = kTimeout) const;
   // Lists the keys of an object of any size, in no particular order, until `each` returns false. A key that exists
-  // throughout is listed once. The timeout is for each page. Needs cluster version 12.
+  // throughout is listed once. The timeout is for each page.
   absl::Status ForEachKey(const StatePath& path, const std::function<bool(const std::string&)>& each,
                           absl::Duration timeout = kTimeout) const;
   // Applies all changes in order, or none. FAILED_PRECONDITION if `if_version` is neither 0 nor the pool's version.

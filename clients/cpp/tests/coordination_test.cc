@@ -73,22 +73,18 @@ TEST_F(SingleNodeTest, ATxnCarriesEveryStepAndIsRetriedWithTheSameId) {
 }
 
 TEST_F(SingleNodeTest, ASessionReadSeesEveryShardOfATxn) {
-  const auto seen_after = [&](const std::string& response) {
-    node_.session.Set([response](size_t, const auto& call, auto& answer) {
-      return Parse(call.has_txn() ? response : "get { shard: 3 }", answer);
-    });
-    EXPECT_TRUE(client_.Commit(Txn().Then(Txn::Put("a", "1"), Txn::Put("b", "2")), kPatient).Wait().ok());
-    EXPECT_TRUE(client_.Get("b", kPatient, {.session = true}).Wait().ok());
-    return node_.session.Requests().back().get().consistency().session().ShortDebugString();
-  };
-  EXPECT_EQ(seen_after("txn { shard: 3 revision: 5 results {} results {} }"), "seen { shard: 3 revision: 5 }")
-      << "a node of release 0.3";
-  EXPECT_EQ(
-      seen_after("txn { shard: 3 revision: 6 results { shard: 3 revision: 6 } results { shard: 9 revision: 2 } }"),
-      "seen { shard: 3 revision: 6 } seen { shard: 9 revision: 2 }");
+  node_.session.Set([](size_t, const auto& call, auto& answer) {
+    if (!call.has_txn()) return Parse("get { shard: 3 }", answer);
+    return Parse("txn { shard: 3 revision: 6 results { shard: 3 revision: 6 } results { shard: 9 revision: 2 } }",
+                 answer);
+  });
+  ASSERT_TRUE(client_.Commit(Txn().Then(Txn::Put("a", "1"), Txn::Put("b", "2")), kPatient).Wait().ok());
+  ASSERT_TRUE(client_.Get("b", kPatient, {.session = true}).Wait().ok());
+  EXPECT_EQ(node_.session.Requests().back().get().consistency().session().ShortDebugString(),
+            "seen { shard: 3 revision: 6 } seen { shard: 9 revision: 2 }");
 }
 
-TEST_F(SingleNodeTest, AnAtomicReadIsOneCallAndNeedsItsFlagRepeated) {
+TEST_F(SingleNodeTest, AnAtomicReadIsOneCall) {
   const std::string results = "results {} results { exists: true value: 'v' version: 4 shard: 2 ttl_ms: 9 }";
   node_.session.Set(Answers("batch_get { atomic: true " + results + " }"));
   const auto entries = client_.GetTogether({"a", "b"}, kPatient).Wait().value();
@@ -97,11 +93,6 @@ TEST_F(SingleNodeTest, AnAtomicReadIsOneCallAndNeedsItsFlagRepeated) {
   EXPECT_THAT(entries[1].value(), testing::FieldsAre("b", "v", 4, 2, 0, absl::Milliseconds(9), 0));
   ASSERT_EQ(node_.session.Requests().size(), 1);
   EXPECT_EQ(node_.session.Requests()[0].batch_get().ShortDebugString(), R"(keys: "a" keys: "b" atomic: true)");
-
-  node_.session.Set(Answers("batch_get { " + results + " }"));
-  const absl::Status ignored = client_.GetTogether({"a", "b"}, kPatient).Wait().status();
-  EXPECT_EQ(ignored.code(), StatusCode::kFailedPrecondition);
-  EXPECT_THAT(MessageOf(ignored), HasSubstr("troupe upgrade finalize"));
 }
 
 TEST_F(SingleNodeTest, SetGetAndListCarryTheLease) {
@@ -113,20 +104,6 @@ TEST_F(SingleNodeTest, SetGetAndListCarryTheLease) {
   EXPECT_EQ(node_.session.Requests().at(0).set().lease(), 9);
   EXPECT_EQ(client_.Get("k", kPatient).Wait().value().lease, 9);
   EXPECT_EQ(client_.List({}, kPatient).value().entries.at(0).lease, 9);
-}
-
-TEST(OldClusterTest, EveryCallSaysHowToUpgradeAndNoWriteIsSent) {
-  FakeCoordinationNode node("", kCoordinationVersion - 1);
-  Client client({node.endpoint()});
-  for (const absl::Status& status :
-       {client.Set("k", "v", {.lease = 9}, kPatient).Wait().status(),
-        client.Commit(Txn().Then(Txn::Delete("k")), kPatient).Wait().status(),
-        client.DeleteRange("k", {}, kPatient).status(), client.Watch("k", {}, kPatient).status(),
-        client.leases().Grant(absl::Seconds(5), kPatient).status(), client.locks().Lock("l", 9).status()}) {
-    EXPECT_EQ(status.code(), StatusCode::kFailedPrecondition);
-    EXPECT_THAT(MessageOf(status), HasSubstr("troupe upgrade finalize"));
-  }
-  EXPECT_TRUE(node.session.Requests().empty());
 }
 
 TEST_F(SingleNodeTest, DeleteRangeFollowsTheTokensAndRetriesAStep) {

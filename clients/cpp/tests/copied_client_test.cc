@@ -197,7 +197,7 @@ bool UnusedClientWorksInChild() {
   const std::string endpoint = UnusedEndpoint();
   Client client({endpoint});
   return SucceedsInChild([&] {
-    FakeCoordinationNode node(/*peer=*/"", kCoordinationVersion, endpoint);
+    FakeCoordinationNode node(/*peer=*/"", endpoint);
     node.session.Set(Answers("set { version: 7 }"));
     return client.Set("k", "v", {}, kPatient).Wait().value().version == 7;
   });

@@ -17,7 +17,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "actor/base/mutex.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "troupe/kv/v1/coordination.grpc.pb.h"
 #include "troupe/kv/v1/kv.grpc.pb.h"
 
@@ -66,9 +65,8 @@ class FakeCoordinationNode {
   using WatchWriter = grpc::ServerWriter<kv::v1::WatchResponse>;
 
   // The node's routes name `peer`, if there is one. A node's ID is its endpoint.
-  explicit FakeCoordinationNode(std::string peer = "", uint32_t version = kCoordinationVersion,
-                                const std::string& listen = "127.0.0.1:0")
-      : peer_(std::move(peer)), version_(version) {
+  explicit FakeCoordinationNode(std::string peer = "", const std::string& listen = "127.0.0.1:0")
+      : peer_(std::move(peer)) {
     grpc::ServerBuilder builder;
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);  // as in a node
     builder.AddListeningPort(listen, grpc::InsecureServerCredentials(), &port_);
@@ -95,7 +93,7 @@ class FakeCoordinationNode {
     return {grpc::UNAVAILABLE, "stopping"};
   }
 
-  // Who the node says it is. Release 0.3 has kNone.
+  // Who the node says it is. With kNone, it does not say.
   enum class Identity : uint8_t { kExpected, kForeign, kClone, kNone };
   std::atomic<Identity> identity = Identity::kExpected;
 
@@ -115,10 +113,6 @@ class FakeCoordinationNode {
 
   struct Kv final : kv::v1::KvService::Service {
     explicit Kv(FakeCoordinationNode& owner) : node(owner) {}
-    grpc::Status GetLimits(Context*, const kv::v1::GetLimitsRequest*, kv::v1::GetLimitsResponse* out) override {
-      out->set_cluster_version(node.version_);
-      return grpc::Status::OK;
-    }
     grpc::Status List(Context*, const kv::v1::ListRequest* in, kv::v1::ListResponse* out) override {
       return node.list.Serve(*in, *out);
     }
@@ -192,7 +186,6 @@ class FakeCoordinationNode {
   };
 
   const std::string peer_;
-  const uint32_t version_;
   Mutex mutex_;
   CondVar stopped_;
   bool stopping_ TROUPE_GUARDED_BY(mutex_) = false;

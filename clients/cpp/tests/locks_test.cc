@@ -131,15 +131,6 @@ TEST_F(SingleNodeTest, ASecondAcquisitionUnderOneLeaseNeitherUsesNorReleasesTheP
   EXPECT_TRUE(node_.release.Requests().empty());
 }
 
-TEST_F(SingleNodeTest, OneLeaseHoldsALockOnceAlsoThroughANodeThatDoesNotSayWhoWasFirst) {
-  node_.acquire.Set(Answers("acquired: true entry { token: 5 lease: 9 } holder { token: 5 }"));
-  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).value().token, 5);
-  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).status().code(), StatusCode::kAlreadyExists);
-  EXPECT_TRUE(node_.release.Requests().empty());
-  node_.acquire.Set(Answers("acquired: true entry { token: 6 lease: 9 } holder { token: 6 }"));
-  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).value().token, 6);
-}
-
 TEST_F(SingleNodeTest, APlaceThatCouldNotBeLeftIsLeftBeforeTheNextAttempt) {
   node_.acquire.Set(Answers(kQueued));
   node_.release.Set(Fails(grpc::PERMISSION_DENIED));

@@ -1,7 +1,6 @@
-// PlacementClient, and the calls of Client that depend on the cluster version, against scripted nodes.
+// PlacementClient and Client::IncrementWithTtl, against scripted nodes.
 #include "clients/cpp/placement_client.h"
 
-#include <gmock/gmock.h>
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
 
@@ -10,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "clients/cpp/client.h"
-#include "troupe/cluster/v1/cluster.grpc.pb.h"
 #include "troupe/cluster/v1/placement.grpc.pb.h"
 #include "troupe/kv/v1/kv.grpc.pb.h"
 
@@ -19,19 +17,16 @@ namespace {
 
 namespace pb = cluster::v1;
 using grpc::ServerContext;
-using testing::HasSubstr;
 
 constexpr absl::Duration kTimeout = absl::Seconds(30);
 
-// Version 0 stands for release 0.2, which has no PlacementService.
 class ScriptedNode {
  public:
-  explicit ScriptedNode(uint32_t initial_version) : version(initial_version) {
+  ScriptedNode() {
     grpc::ServerBuilder builder;
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);  // as in a node
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
-    builder.RegisterService(&cluster_).RegisterService(&kv_);
-    if (initial_version != 0) builder.RegisterService(&placement_);
+    builder.RegisterService(&kv_).RegisterService(&placement_);
     server_ = builder.BuildAndStart();
   }
   ~ScriptedNode() {
@@ -44,11 +39,9 @@ class ScriptedNode {
   // What GetPlacement returns, to tell the nodes apart.
   uint64_t epoch() const { return static_cast<uint64_t>(port_); }
 
-  std::atomic<uint32_t> version;
   std::atomic<bool> frozen = false;
   std::atomic<bool> foreign = false;  // whether it belongs to another cluster
   std::atomic<const ScriptedNode*> peer = nullptr;
-  std::atomic<int> status_calls = 0;
   std::atomic<int> increments = 0;
 
  private:
@@ -56,16 +49,6 @@ class ScriptedNode {
     if (frozen) thawed_.wait();
     return grpc::Status::OK;
   }
-
-  struct Cluster final : pb::ClusterService::Service {
-    explicit Cluster(ScriptedNode& owner) : node(owner) {}
-    grpc::Status GetStatus(ServerContext*, const pb::GetStatusRequest*, pb::GetStatusResponse* status) override {
-      ++node.status_calls;
-      status->set_cluster_version(node.version);
-      return node.Answer();
-    }
-    ScriptedNode& node;
-  };
 
   struct Placement final : pb::PlacementService::Service {
     explicit Placement(ScriptedNode& owner) : node(owner) {}
@@ -111,36 +94,28 @@ class ScriptedNode {
 
   std::promise<void> thaw_;
   const std::shared_future<void> thawed_ = thaw_.get_future();
-  Cluster cluster_{*this};
   Placement placement_{*this};
   Kv kv_{*this};
   int port_ = 0;
   std::unique_ptr<grpc::Server> server_;
 };
 
-TEST(PlacementClientTest, SkipsNodesThatAreDownOrTooOld) {
-  ScriptedNode down(6), old(0), current(6);
+TEST(PlacementClientTest, SkipsNodesThatAreDown) {
+  ScriptedNode down, current;
   down.Stop();
-  PlacementClient client({down.endpoint(), old.endpoint(), current.endpoint()}, {.ordered_endpoints = true});
+  PlacementClient client({down.endpoint(), current.endpoint()}, {.ordered_endpoints = true});
   EXPECT_EQ(client.GetPlacement(kTimeout).value().epoch(), current.epoch());
 }
 
-TEST(PlacementClientTest, ExplainsThatANodeIsTooOld) {
-  ScriptedNode old(0);
-  const absl::Status status = PlacementClient({old.endpoint()}).GetUpgrade(kTimeout).status();
-  EXPECT_EQ(status.code(), absl::StatusCode::kUnimplemented);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("release 0.2"));
-}
-
 TEST(PlacementClientTest, ReturnsARefusalUnchanged) {
-  ScriptedNode node(6);
+  ScriptedNode node;
   pb::DrainNodeRequest request;
   request.set_name("n9");
   EXPECT_EQ(PlacementClient({node.endpoint()}).DrainNode(request, kTimeout), absl::NotFoundError("no node n9"));
 }
 
 TEST(PlacementClientTest, OutlivesItsOnlyEndpointAfterADecommission) {
-  ScriptedNode leaving(6), staying(6);
+  ScriptedNode leaving, staying;
   leaving.peer = &staying;
   PlacementClient client({leaving.endpoint()});
   pb::DecommissionNodeRequest request;
@@ -152,7 +127,7 @@ TEST(PlacementClientTest, OutlivesItsOnlyEndpointAfterADecommission) {
 
 TEST(PlacementClientTest, DoesNotMoveOnToAnotherClusterOrIfToldToUseOnlyItsEndpoints) {
   for (const bool foreign : {true, false}) {
-    ScriptedNode leaving(6), other(6);
+    ScriptedNode leaving, other;
     leaving.peer = &other;
     other.foreign = foreign;
     PlacementClient client({leaving.endpoint()}, {.endpoints_only = !foreign});
@@ -163,7 +138,7 @@ TEST(PlacementClientTest, DoesNotMoveOnToAnotherClusterOrIfToldToUseOnlyItsEndpo
 }
 
 TEST(PlacementClientTest, AvoidsAFrozenNodeAfterATimeout) {
-  ScriptedNode first(6), second(6);
+  ScriptedNode first, second;
   PlacementClient client({first.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
   ASSERT_EQ(client.GetPlacement(kTimeout).value().epoch(), first.epoch());
   first.frozen = true;
@@ -171,50 +146,13 @@ TEST(PlacementClientTest, AvoidsAFrozenNodeAfterATimeout) {
   EXPECT_EQ(client.GetPlacement(kTimeout).value().epoch(), second.epoch());
 }
 
-TEST(IncrementWithTtlTest, SendsNothingUntilTheClusterVersionAllowsIt) {
-  ScriptedNode node(0);
+TEST(IncrementWithTtlTest, SendsTheTtlUnlessItIsNegative) {
+  ScriptedNode node;
   Client client({node.endpoint()});
-  for (const uint32_t version : {0, 5}) {
-    node.version = version;
-    const absl::Status status = client.IncrementWithTtl("k", 1, absl::Seconds(9), kTimeout).Wait().status();
-    EXPECT_EQ(status.code(), absl::StatusCode::kFailedPrecondition);
-    EXPECT_THAT(std::string(status.message()), HasSubstr("troupe upgrade finalize"));
-  }
+  EXPECT_EQ(client.IncrementWithTtl("k", 1, -absl::Seconds(9), kTimeout).Wait().status().code(),
+            absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(node.increments, 0);
-  node.version = 6;
   EXPECT_EQ(client.IncrementWithTtl("k", 1, absl::Seconds(9), kTimeout).Wait().value().value, 9000);
-}
-
-TEST(IncrementWithTtlTest, ChecksTheVersionOnceAndAwaitCallsCoversTheCheck) {
-  ScriptedNode node(6);
-  Client client({node.endpoint()});
-  for (int i = 0; i < 20; ++i) (void)client.IncrementWithTtl("k", 1, absl::Seconds(9), kTimeout);
-  ASSERT_TRUE(client.AwaitCalls(kTimeout));
-  EXPECT_EQ(node.increments, 20);
-  const int checks = node.status_calls;
-  EXPECT_TRUE(client.IncrementWithTtl("k", 1, absl::Seconds(9), kTimeout).Wait().ok());
-  EXPECT_EQ(node.status_calls, checks);
-}
-
-TEST(IncrementWithTtlTest, ACallThatWaitsForTheVersionTimesOutOrIsCancelled) {
-  ScriptedNode node(6);
-  node.frozen = true;
-  auto client = std::make_unique<Client>(std::vector{node.endpoint()});
-  const auto start = [&](absl::Duration timeout) {
-    return client->IncrementWithTtl("k", 1, absl::Seconds(9), timeout);
-  };
-  const absl::Status late = start(absl::Milliseconds(100)).Wait().status();
-  EXPECT_EQ(late.code(), absl::StatusCode::kUnavailable);
-  EXPECT_FALSE(OutcomeUnknown(late));
-
-  auto cancelled = start(kTimeout);
-  client->CancelCalls();
-  EXPECT_EQ(std::move(cancelled).Wait().status().code(), absl::StatusCode::kCancelled);
-
-  auto abandoned = start(kTimeout);
-  client.reset();
-  EXPECT_EQ(std::move(abandoned).Wait().status().code(), absl::StatusCode::kCancelled);
-  EXPECT_EQ(node.increments, 0);
 }
 
 }  // namespace

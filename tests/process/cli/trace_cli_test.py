@@ -4,7 +4,7 @@ import json
 
 import claims
 import cli_jobs
-from cli_jobs import NO, REFUSED, USAGE
+from cli_jobs import NO, USAGE
 from otlp_collector import Collector, span_counts
 
 GET, SET = "troupe.kv.v1.KvService/Get", "troupe.kv.v1.KvService/Set"
@@ -71,11 +71,6 @@ class TraceFlagTest(cli_jobs.CliJobsTest):
     def test_unknown_and_malformed_ids(self):
         self.assertEqual(self.cli("trace", f"00-{UNKNOWN_ID}-00f067aa0ba902b7-01", code=NO, says="no spans"), "")
         self.cli("trace", "xyz", code=USAGE, says="32 hexadecimal digits")
-
-    def test_a_server_without_the_service_is_explained(self):
-        older = Collector(self).start()  # answers UNIMPLEMENTED, as release 0.2 does
-        for words in (["trace", UNKNOWN_ID], ["members", "--trace"]):
-            self.cli("--endpoint=" + older.address, *words, code=REFUSED, says="a release without tracing; upgrade it")
 
     def test_the_requests_for_routes_have_no_spans(self):
         _, trace = self.traced("lock", "l", "--", "sh", "-c", "exit 2", code=2)

@@ -130,11 +130,7 @@ absl::Status ActorFailover::Result() const {
 // instead of its actor service.
 absl::Status ActorFailover::Classify(const absl::Status& status, const std::string& endpoint) const {
   if (ActorApi::CallErrorOf(status).delivery() != CallError::DELIVERY_UNSPECIFIED) return status;
-  if (absl::IsUnimplemented(status)) {
-    return NotDeliveredError(
-        absl::UnimplementedError(absl::StrCat("the node at ", endpoint, " is too old to call actors (0.2 or earlier)")),
-        CallError::REASON_UNSPECIFIED);
-  }
+  if (absl::IsUnimplemented(status)) return NotDeliveredError(status, CallError::REASON_UNSPECIFIED);
   if (IsAccessError(status)) return NotDeliveredError(status, CallError::DENIED);
   if (absl::IsInvalidArgument(status)) return NotDeliveredError(status, CallError::MALFORMED);
   if (IsPolicyUnavailable(status)) return NotDeliveredError(status, CallError::HOST_UNAVAILABLE);

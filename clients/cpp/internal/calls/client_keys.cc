@@ -3,11 +3,8 @@
 #include <algorithm>
 #include <map>
 
-#include "absl/time/clock.h"
 #include "clients/cpp/internal/calls/request_wire.h"
-#include "clients/cpp/internal/calls/version_gate.h"
 #include "clients/cpp/internal/calls/wire.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 #include "proto/rpc_status.h"
@@ -17,21 +14,6 @@ namespace {
 
 using Call = Sessions::Call;
 using Answer = Sessions::Answer;
-
-// Calls `start(time_left)` once the cluster is known to have the version.
-template <typename R, typename Start>
-Future<R> WithVersion(VersionGate& gate, uint32_t version, absl::Duration timeout, Start start) {
-  auto [future, reply] = MakeFuture<R>();
-  const absl::Time deadline = absl::Now() + timeout;
-  gate.Require(version, deadline,
-               [deadline, start = std::move(start), reply = std::move(reply)](absl::Status allowed) mutable {
-                 if (!allowed.ok()) return reply(std::move(allowed));
-                 start(deadline - absl::Now()).Then([reply = std::move(reply)](absl::StatusOr<R> result) mutable {
-                   reply(std::move(result));
-                 });
-               });
-  return std::move(future);
-}
 
 // The parts of an answer that come on their own, until all are there. Each part is taken on the sessions' thread, or by
 // the caller.
@@ -84,10 +66,6 @@ size_t BytesOf(const KvApi::Write& write) { return write.key.size() + (write.val
 }  // namespace
 
 Future<KvApi::KeyValue> Client::Get(std::string_view key, absl::Duration timeout, const ReadOptions& options) {
-  return keys_->WaitIfBlocking(StartGet(key, timeout, options));
-}
-
-Future<KvApi::KeyValue> Client::StartGet(std::string_view key, absl::Duration timeout, const ReadOptions& options) {
   Call call;
   kv::v1::GetRequest& request = *call.mutable_get();
   request.set_key(key.data(), key.size());
@@ -114,16 +92,6 @@ Future<KvApi::KeyValue> Client::StartGet(std::string_view key, absl::Duration ti
 
 Future<KvApi::Written> Client::Set(std::string_view key, std::string_view value, const SetOptions& options,
                                    absl::Duration timeout) {
-  if (options.lease == 0) return keys_->WaitIfBlocking(StartSet(key, value, options, timeout));
-  return keys_->WaitIfBlocking(
-      WithVersion<Written>(*version_gate_, kCoordinationVersion, timeout,
-                           [this, key = std::string(key), value = std::string(value), options](absl::Duration left) {
-                             return StartSet(key, value, options, left);
-                           }));
-}
-
-Future<KvApi::Written> Client::StartSet(std::string_view key, std::string_view value, const SetOptions& options,
-                                        absl::Duration timeout) {
   Call call;
   kv::v1::SetRequest& request = *call.mutable_set();
   request.set_key(key.data(), key.size());
@@ -146,28 +114,19 @@ Future<KvApi::Deleted> Client::Delete(std::string_view key, const Condition& con
   kv::v1::DeleteRequest& request = *call.mutable_delete_();
   request.set_key(key.data(), key.size());
   if (condition.kind != Condition::Kind::kNone) troupe::Fill(condition, request.mutable_condition());
-  auto future = keys_->Ask<Deleted>(std::move(call), key, timeout, Answer::kDelete, [this](Answer& answer) {
+  return keys_->Ask<Deleted>(std::move(call), key, timeout, Answer::kDelete, [this](Answer& answer) {
     keys_->Saw(answer.delete_().shard(), answer.delete_().revision());
     return Deleted{answer.delete_().deleted(), answer.delete_().shard(), answer.delete_().revision()};
   });
-  return keys_->WaitIfBlocking(std::move(future));
 }
 
 Future<KvApi::Incremented> Client::Increment(std::string_view key, int64_t by, absl::Duration timeout) {
-  return StartIncrement(key, by, absl::ZeroDuration(), timeout);
+  return IncrementWithTtl(key, by, absl::ZeroDuration(), timeout);
 }
 
 Future<KvApi::Incremented> Client::IncrementWithTtl(std::string_view key, int64_t by, absl::Duration ttl,
                                                     absl::Duration timeout) {
   if (ttl < absl::ZeroDuration()) return ResolvedFuture<Incremented>(absl::InvalidArgumentError("the TTL is negative"));
-  if (ttl == absl::ZeroDuration()) return Increment(key, by, timeout);
-  return WithVersion<Incremented>(
-      *version_gate_, kScaleOutVersion, timeout,
-      [this, key = std::string(key), by, ttl](absl::Duration left) { return StartIncrement(key, by, ttl, left); });
-}
-
-Future<KvApi::Incremented> Client::StartIncrement(std::string_view key, int64_t by, absl::Duration ttl,
-                                                  absl::Duration timeout) {
   Call call;
   kv::v1::IncrementRequest& request = *call.mutable_increment();
   request.set_key(key.data(), key.size());
@@ -200,7 +159,7 @@ Future<std::vector<std::optional<KvApi::KeyValue>>> Client::BatchGet(const std::
   const auto gathered = std::make_shared<Gathered<Entry>>(keys.size(), keys.size(), std::move(reply));
   // Those that wait for the same node leave in one message.
   for (size_t i = 0; i < keys.size(); ++i) {
-    StartGet(keys[i], timeout).Then([gathered, i](absl::StatusOr<KeyValue> entry) {
+    Get(keys[i], timeout).Then([gathered, i](absl::StatusOr<KeyValue> entry) {
       if (!entry.ok() && !absl::IsNotFound(entry.status())) return gathered->Fail(entry.status());
       gathered->Take([&](std::vector<Entry>& all) {
         if (entry.ok()) all[i] = *std::move(entry);
@@ -219,7 +178,6 @@ Future<std::vector<std::optional<KvApi::KeyValue>>> Client::GetTogether(const st
   call.mutable_batch_get()->mutable_keys()->Add(keys.begin(), keys.end());
   auto convert = [this, keys](Answer& answer) -> absl::StatusOr<Entries> {
     kv::v1::BatchGetResponse& response = *answer.mutable_batch_get();
-    if (!response.atomic()) return NodeTooOld("an atomic read", kTransactionsVersion, "the node");
     if (response.results_size() != std::ssize(keys)) {
       return absl::InternalError("the reply has the wrong number of results");
     }
@@ -256,18 +214,15 @@ Future<std::vector<KvApi::Written>> Client::WriteTogether(std::vector<Write> wri
 Future<Txn::Result> Client::Commit(const Txn& txn, absl::Duration timeout) {
   absl::StatusOr<kv::v1::TxnRequest> request = TxnToWire(txn);
   if (!request.ok()) return ResolvedFuture<Txn::Result>(request.status());
-  auto start = [this, key = AnyKeyOf(txn), request = *std::move(request)](absl::Duration left) mutable {
-    Call call;
-    *call.mutable_txn() = std::move(request);
-    return keys_->Ask<Txn::Result>(std::move(call), key, left, Answer::kTxn, [this](Answer& answer) {
-      keys_->Saw(answer.txn().shard(), answer.txn().revision());
-      for (const kv::v1::TxnResponse::Result& result : answer.txn().results()) {
-        if (result.revision() != 0) keys_->Saw(result.shard(), result.revision());
-      }
-      return TakeTxnResult(*answer.mutable_txn());
-    });
-  };
-  return WithVersion<Txn::Result>(*version_gate_, kCoordinationVersion, timeout, std::move(start));
+  Call call;
+  *call.mutable_txn() = *std::move(request);
+  return keys_->Ask<Txn::Result>(std::move(call), AnyKeyOf(txn), timeout, Answer::kTxn, [this](Answer& answer) {
+    keys_->Saw(answer.txn().shard(), answer.txn().revision());
+    for (const kv::v1::TxnResponse::Result& result : answer.txn().results()) {
+      if (result.revision() != 0) keys_->Saw(result.shard(), result.revision());
+    }
+    return TakeTxnResult(*answer.mutable_txn());
+  });
 }
 
 Future<std::vector<absl::StatusOr<KvApi::Written>>> Client::WriteEach(std::vector<Write> writes,

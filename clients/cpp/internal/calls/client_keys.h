@@ -45,13 +45,6 @@ struct Client::Keys {
     return std::move(future);
   }
 
-  // Completes the call first in a program that expects blocking calls (blocking_result.h), if this thread may wait.
-  template <typename R>
-  Future<R> WaitIfBlocking(Future<R> future) const {
-    if (!internal::program_uses_blocking_results || !internal::MayWait() || internal::OnCallbackThread()) return future;
-    return ResolvedFuture<R>(std::move(future).Wait());
-  }
-
   // Remembers the newest revision of each shard that the client has had in an answer.
   void Saw(uint32_t shard, uint64_t revision) {
     MutexLock lock(mutex);

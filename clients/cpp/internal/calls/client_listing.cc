@@ -1,4 +1,4 @@
-// Client's List and Scan. Older nodes ignore a range and a snapshot, so each response must repeat them.
+// Client's List and Scan.
 #include <algorithm>
 #include <optional>
 
@@ -9,7 +9,6 @@
 #include "clients/cpp/internal/calls/grpc_status.h"
 #include "clients/cpp/internal/calls/request_wire.h"
 #include "clients/cpp/internal/calls/retrying_calls.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
 #include "troupe/kv/v1/kv.grpc.pb.h"
@@ -17,23 +16,12 @@
 namespace troupe {
 namespace {
 
-// Leaves out the default range, which clusters below version 11 can serve.
 template <typename Request>
 void SetKeyRange(const KvApi::KeyRange& range, Request& request) {
   if (range == KvApi::KeyRange()) return;
   request.mutable_range()->set_from_key(range.from);
   request.mutable_range()->set_to_key(range.to);
   request.mutable_range()->set_reverse(range.reverse);
-}
-
-absl::Status CheckRangeEcho(const KvApi::KeyRange& range, const kv::v1::KeyRange& echo) {
-  if (range == KvApi::KeyRange{echo.from_key(), echo.to_key(), echo.reverse()}) return absl::OkStatus();
-  return NodeTooOld("a key range or reverse order", kTransactionsVersion, "the node");
-}
-
-absl::Status CheckScanEcho(const KvApi::ScanQuery& query, const kv::v1::ScanResponse& response) {
-  if (query.snapshot && !response.snapshot()) return NodeTooOld("a snapshot", kTransactionsVersion, "the node");
-  return CheckRangeEcho(query.range, response.range());
 }
 
 // Replaces the errors after which another scan would resume.
@@ -58,7 +46,6 @@ absl::StatusOr<KvApi::ListPage> Client::List(const ListQuery& query, absl::Durat
   SetKeyRange(query.range, request);
   auto response = unary_->Call(&kv::v1::KvService::Stub::List, request, {timeout});
   if (!response.ok()) return response.status();
-  if (absl::Status echo = CheckRangeEcho(query.range, response->range()); !echo.ok()) return echo;
   ListPage page;
   page.entries.reserve(response->entries().size());
   for (kv::v1::Entry& entry : *response->mutable_entries()) page.entries.push_back(TakeEntry(entry));
@@ -82,11 +69,7 @@ absl::Status Client::Scan(const ScanQuery& query, const std::function<bool(KeyVa
   const auto read = [&](const Connection& connection, grpc::ClientContext* context) {
     ClientStream stream(connection.channel, *context, request, {"/troupe.kv.v1.KvService/Scan", timeout});
     kv::v1::ScanResponse response;
-    // An older node may end the stream without any message.
-    absl::Status echo = CheckScanEcho(query, response);
     while (!result.has_value() && stream.Read(response, absl::Now() + timeout)) {
-      echo = CheckScanEcho(query, response);
-      if (!echo.ok()) result = echo;
       for (int i = 0; !result.has_value() && i < response.entries_size(); ++i) {
         progressed = true;
         request.set_after(response.entries(i).key());
@@ -95,9 +78,7 @@ absl::Status Client::Scan(const ScanQuery& query, const std::function<bool(KeyVa
     }
     const grpc::Status status = stream.Finish(response);
     if (result.has_value()) return grpc::Status::OK;
-    if (status.ok()) {
-      result = echo;
-    } else if (query.snapshot && progressed && !cancel.stop_requested()) {
+    if (!status.ok() && query.snapshot && progressed && !cancel.stop_requested()) {
       result = SnapshotFailure(ToAbsl(status));
     }
     return result.has_value() ? grpc::Status::OK : status;

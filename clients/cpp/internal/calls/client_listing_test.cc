@@ -1,5 +1,4 @@
 // Ranges and snapshots in the client's listings, against scripted nodes.
-#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
@@ -10,8 +9,6 @@
 
 namespace troupe {
 namespace {
-
-using testing::HasSubstr;
 
 // One scan of a node: its messages, and how it ends.
 struct ScriptedScan {
@@ -39,38 +36,23 @@ class ListingTest : public SingleNodeTest {
     return client_.Scan(query, collect, kPatient);
   }
 
-  static void ExpectTooOld(const absl::Status& status) {
-    EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
-    EXPECT_THAT(MessageOf(status), HasSubstr("troupe upgrade finalize"));
-  }
-
   const KvApi::KeyRange range_{.from = "a", .to = "x", .reverse = true};
-  const std::string echo_ = "range { from_key: 'a' to_key: 'x' reverse: true }";
   std::string keys_;
 };
 
-TEST_F(ListingTest, AListSendsItsRangeAndNeedsItRepeated) {
+TEST_F(ListingTest, AListSendsItsRange) {
   node_.list.Set(Answers("entries { key: 'k' }"));
   EXPECT_TRUE(client_.List({}, kPatient).ok());
-  ExpectTooOld(client_.List({.range = range_}, kPatient).status());
-  node_.list.Set(Answers(echo_ + " entries { key: 'k' }"));
   EXPECT_EQ(client_.List({.range = range_}, kPatient).value().entries.size(), 1);
   EXPECT_FALSE(node_.list.Requests().front().has_range());
   EXPECT_EQ(node_.list.Requests().back().range().ShortDebugString(), R"(from_key: "a" to_key: "x" reverse: true)");
 }
 
-TEST_F(ListingTest, AScanGivesNoKeyOfANodeThatIgnoresItsRangeOrSnapshot) {
-  for (const KvApi::ScanQuery& query : {KvApi::ScanQuery{.range = range_}, KvApi::ScanQuery{.snapshot = true}}) {
-    ExpectTooOld(Scan(query, {{.messages = {"entries { key: 'k' }"}}}));
-    EXPECT_EQ(keys_, "");
-    ExpectTooOld(Scan(query, {ScriptedScan()}));
-  }
-  EXPECT_TRUE(Scan({}, {ScriptedScan()}).ok());
-}
+TEST_F(ListingTest, AScanWithoutAnyMessageSucceeds) { EXPECT_EQ(Scan({}, {ScriptedScan()}), absl::OkStatus()); }
 
 TEST_F(ListingTest, AReverseScanResumesBelowItsLastKeyInTheSameRange) {
-  EXPECT_TRUE(Scan({.range = range_}, {{{echo_ + " entries { key: 'd' } entries { key: 'c' }"}, grpc::ABORTED},
-                                       {{echo_ + " entries { key: 'b' }"}, grpc::OK}})
+  EXPECT_TRUE(Scan({.range = range_}, {{{"entries { key: 'd' } entries { key: 'c' }"}, grpc::ABORTED},
+                                       {{"entries { key: 'b' }"}, grpc::OK}})
                   .ok());
   EXPECT_EQ(keys_, "dcb");
   const std::vector<kv::v1::ScanRequest> requests = node_.scan.Requests();
@@ -84,12 +66,6 @@ TEST_F(ListingTest, AScanResumesWhenLeadersChangeBetweenTwoKeys) {
   EXPECT_EQ(Scan({}, {lost, {{"entries { key: 'a' }"}, grpc::ABORTED}, lost, {{"entries { key: 'b' }"}, grpc::OK}}),
             absl::OkStatus());
   EXPECT_EQ(keys_, "ab");
-}
-
-TEST_F(ListingTest, AResumedScanChecksItsNewNodeToo) {
-  ExpectTooOld(Scan({.range = range_},
-                    {{{echo_ + " entries { key: 'd' }"}, grpc::ABORTED}, {{"entries { key: 'e' }"}, grpc::OK}}));
-  EXPECT_EQ(keys_, "d");
 }
 
 TEST_F(ListingTest, AScanNeverContinuesOnAnotherSnapshot) {

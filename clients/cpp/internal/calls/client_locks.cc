@@ -20,7 +20,6 @@ namespace {
 // A frozen node is noticed only when a poll is overdue, so this bounds how long it can delay a handover.
 constexpr absl::Duration kLockPoll = absl::Seconds(3);
 constexpr size_t kMaxOrphanedPlaces = 1024;
-constexpr size_t kMaxClaimedPlaces = 16384;
 
 using LockStub = kv::v1::LockService::Stub;
 
@@ -44,9 +43,8 @@ absl::StatusOr<bool> ReleaseLockEntry(RetryingCalls& calls, const LockApi::Entry
 
 class LockAcquisition {
  public:
-  LockAcquisition(RetryingCalls& calls, WriteIds& ids, ClaimedPlaces& claimed, LockStay stay,
-                  const LockOptions& options)
-      : calls_(calls), ids_(ids), claimed_(claimed), options_(options), stay_(std::move(stay)) {
+  LockAcquisition(RetryingCalls& calls, WriteIds& ids, LockStay stay, const LockOptions& options)
+      : calls_(calls), ids_(ids), options_(options), stay_(std::move(stay)) {
     request_.set_name(stay_.name);
     request_.set_lease(stay_.lease);
     request_.set_value(stay_.value);
@@ -117,7 +115,7 @@ class LockAcquisition {
     }
     if (!status.ok()) return status;
     const uint64_t token = response.entry().token();
-    if (token != stay_.token && (response.joined_earlier() || !claimed_.Claim(stay_.name, stay_.lease, token))) {
+    if (token != stay_.token && response.joined_earlier()) {
       holder_if_in_use_ = EntryOf(response.holder());
       return absl::NotFoundError(
           absl::StrCat("lease ", FormatLeaseId(request_.lease()), " has lost its place in the queue of lock ",
@@ -158,7 +156,6 @@ class LockAcquisition {
 
   RetryingCalls& calls_;
   WriteIds& ids_;
-  ClaimedPlaces& claimed_;
   const LockOptions& options_;
   LockStay stay_;
   kv::v1::AcquireLockRequest request_;
@@ -170,30 +167,18 @@ class LockAcquisition {
 
 }  // namespace
 
-bool ClaimedPlaces::Claim(std::string_view name, uint64_t lease, uint64_t token) {
-  const uint64_t hash = std::hash<std::string>()(absl::StrCat(lease, " ", token, " ", std::string(name)));
-  const MutexLock lock(mutex_);
-  if (!hashes_.insert(hash).second) return false;
-  by_age_.push_back(hash);
-  if (by_age_.size() > kMaxClaimedPlaces) {
-    hashes_.erase(by_age_.front());
-    by_age_.pop_front();
-  }
-  return true;
-}
-
 absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
                                                       bool& lease_in_use) {
   const CancelScope scope(calls_, options.cancel);
   const absl::Time start = absl::Now();
   while (std::optional<LockStay> orphan = TakeOrphan(name, lease)) {
-    LockAcquisition earlier(calls_, ids_, claimed_, *std::move(orphan), options);
+    LockAcquisition earlier(calls_, ids_, *std::move(orphan), options);
     if (absl::Status left = earlier.Leave(); !left.ok()) {
       if (earlier.orphaned()) NoteOrphan(earlier.stay());
       return left;
     }
   }
-  LockAcquisition acquisition(calls_, ids_, claimed_, {std::string(name), lease, options.value, ids_.Take()}, options);
+  LockAcquisition acquisition(calls_, ids_, {std::string(name), lease, options.value, ids_.Take()}, options);
   absl::StatusOr<Attempt> attempt = acquisition.Run(start, scope.token());
   lease_in_use = acquisition.lease_in_use();
   if (acquisition.orphaned()) NoteOrphan(acquisition.stay());

@@ -9,7 +9,6 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
-#include <unordered_set>
 
 #include "actor/base/mutex.h"
 #include "clients/cpp/internal/calls/retrying_calls.h"
@@ -17,19 +16,6 @@
 #include "clients/cpp/lock_api.h"
 
 namespace troupe {
-
-// The latest places in queues that this client's acquisitions have taken. Nodes of release 0.3 give one place to all
-// users of a lease, and do not say who was first. Thread-safe.
-class ClaimedPlaces {
- public:
-  // Returns false if it was claimed before.
-  bool Claim(std::string_view name, uint64_t lease, uint64_t token);
-
- private:
-  Mutex mutex_;
-  std::unordered_set<uint64_t> hashes_ TROUPE_GUARDED_BY(mutex_);
-  std::deque<uint64_t> by_age_ TROUPE_GUARDED_BY(mutex_);
-};
 
 // One stay of a lease in a lock's queue. All its requests have the same ID, so that none of them can join the queue
 // again after the release, however late it arrives.
@@ -61,7 +47,6 @@ class ClientLocks final : public LockApi {
 
   RetryingCalls& calls_;
   WriteIds& ids_;
-  ClaimedPlaces claimed_;
   Mutex mutex_;
   // Places that this client has failed to leave. The next acquisition of that lock and lease does so first.
   std::deque<LockStay> orphans_ TROUPE_GUARDED_BY(mutex_);

@@ -16,8 +16,7 @@ uint64_t NewCreationId() {
 }
 
 KeyspaceCalls::KeyspaceCalls(std::vector<std::string> endpoints, ClientOptions options)
-    : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)),
-                                             "a release without keyspaces")) {}
+    : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 KeyspaceCalls::~KeyspaceCalls() = default;
 

@@ -4,8 +4,6 @@
 #include <utility>
 #include <variant>
 
-#include "absl/strings/str_cat.h"
-
 namespace troupe {
 namespace {
 
@@ -49,12 +47,6 @@ void FillOperation(const Txn::Operation& operation, kv::v1::TxnRequest::Operatio
 uint64_t ToMillis(absl::Duration duration) {
   return static_cast<uint64_t>(
       std::max<int64_t>(0, absl::ToInt64Milliseconds(absl::Ceil(duration, absl::Milliseconds(1)))));
-}
-
-absl::Status NodeTooOld(absl::string_view what, uint32_t needed_version, absl::string_view node) {
-  return absl::FailedPreconditionError(
-      absl::StrCat(what, " needs cluster version ", needed_version, ", and ", node,
-                   " runs an older release; upgrade every node, then run `troupe upgrade finalize`"));
 }
 
 KvApi::KeyValue TakeEntry(kv::v1::Entry& wire) {

@@ -16,9 +16,6 @@ namespace troupe {
 // Rounds up, so that a positive time does not become zero. A negative one does.
 uint64_t ToMillis(absl::Duration duration);
 
-// The FAILED_PRECONDITION for a node that does not know a method, or has ignored a field of the request.
-absl::Status NodeTooOld(absl::string_view what, uint32_t needed_version, absl::string_view node);
-
 // These move the strings out of `wire`.
 KvApi::KeyValue TakeEntry(kv::v1::Entry& wire);
 Txn::Result TakeTxnResult(kv::v1::TxnResponse& wire);

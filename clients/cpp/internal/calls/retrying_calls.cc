@@ -2,7 +2,6 @@
 
 #include <thread>
 
-#include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "clients/cpp/fork_guard.h"
 #include "clients/cpp/internal/calls/rpc_attempt.h"
@@ -16,21 +15,12 @@ constexpr absl::Duration kHealthCheckInterval = absl::Seconds(1);
 
 }  // namespace
 
-RetryingCalls::TooOld RetryingCalls::NodeRuns(const char* release) {
-  return [release](const std::string&) {
-    return absl::UnimplementedError(
-        absl::StrCat("the node runs ", release, "; upgrade it, or use an upgraded node as endpoint"));
-  };
-}
+RetryingCalls::RetryingCalls(KnownNodes nodes, std::shared_ptr<ChannelFactory> channels, FailoverRule rule)
+    : rule_(std::move(rule)), connections_(std::move(nodes), std::move(channels)) {}
 
-RetryingCalls::RetryingCalls(KnownNodes nodes, std::shared_ptr<ChannelFactory> channels, FailoverRule rule,
-                             TooOld too_old)
-    : rule_(std::move(rule)), too_old_(std::move(too_old)), connections_(std::move(nodes), std::move(channels)) {}
-
-RetryingCalls::RetryingCalls(const ClientTarget& target, const char* older_release)
+RetryingCalls::RetryingCalls(const ClientTarget& target)
     : RetryingCalls({[endpoints = target.endpoints] { return endpoints; }},
-                    std::make_shared<ChannelFactory>(target.options, target.endpoints), RetryOrSkipOlder,
-                    NodeRuns(older_release)) {}
+                    std::make_shared<ChannelFactory>(target.options, target.endpoints), RetryOrSkipOlder) {}
 
 absl::Status RetryingCalls::Run(const Connection::Rpc& rpc, FailoverOptions options,
                                 std::optional<std::stop_token> cancel) {
@@ -57,9 +47,7 @@ absl::Status RetryingCalls::Run(const Connection::Rpc& rpc, FailoverOptions opti
     if (recovery.disconnect) connections_.Disconnect(used);
     if (recovery.next_node) connections_.PassOver(used.address);
     const absl::Time next = policy.NextAttemptTime();
-    if (next == absl::InfiniteFuture()) {
-      return absl::IsUnimplemented(status) && too_old_ != nullptr ? too_old_(used.address) : policy.error();
-    }
+    if (next == absl::InfiniteFuture()) return policy.error();
     if (!PauseUnlessCancelled(next - absl::Now(), *cancel)) return absl::CancelledError("cancelled");
   }
 }

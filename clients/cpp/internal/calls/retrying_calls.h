@@ -29,16 +29,10 @@ inline constexpr absl::Duration kLongestPoll = absl::Seconds(20);
 
 class RetryingCalls {
  public:
-  // Makes the error that replaces a node's UNIMPLEMENTED.
-  using TooOld = std::function<absl::Status(const std::string& node)>;
-  // An UNIMPLEMENTED that says "the node runs `release`", and what to do.
-  static TooOld NodeRuns(const char* release);
-
   // `rule` is for the calls whose options have none.
-  RetryingCalls(KnownNodes nodes, std::shared_ptr<ChannelFactory> channels, FailoverRule rule,
-                TooOld too_old = nullptr);
-  // Calls only the endpoints, with RetryOrSkipOlder and NodeRuns.
-  RetryingCalls(const ClientTarget& target, const char* older_release);
+  RetryingCalls(KnownNodes nodes, std::shared_ptr<ChannelFactory> channels, FailoverRule rule);
+  // Calls only the endpoints, with RetryOrSkipOlder.
+  explicit RetryingCalls(const ClientTarget& target);
 
   // Makes attempts until one succeeds or the policy gives up. With `cancel`, that token alone cancels the call.
   absl::Status Run(const Connection::Rpc& rpc, FailoverOptions options, std::optional<std::stop_token> cancel = {});
@@ -90,7 +84,6 @@ class RetryingCalls {
                  const std::stop_token& cancel) const;
 
   const FailoverRule rule_;
-  const TooOld too_old_;
   NodeConnections connections_;
   Mutex mutex_;
   std::stop_source cancel_all_ TROUPE_GUARDED_BY(mutex_);

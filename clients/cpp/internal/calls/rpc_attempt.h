@@ -68,7 +68,7 @@ class RpcAttempt {
   bool has_response_ = false;
 };
 
-// Asks a node whether it is in contact with a majority. Release 0.4 answers NOT_FOUND.
+// Asks a node whether it is in contact with a majority.
 RpcAttempt::Rpc MajorityCheck(absl::Time deadline);
 bool SaysServing(const RpcAttempt::Rpc& check);
 

@@ -91,8 +91,7 @@ void Sessions::ForgetOtherCluster(const kv::v1::Routes& routes) {
 
 void Sessions::TakeRoutes(const Node& sender, const kv::v1::Routes& routes) {
   if (routes.nodes().empty()) return;
-  // During an upgrade, an older node of the same cluster sends no identities.
-  if (sender.endpoint && !routes.identities().empty()) ForgetOtherCluster(routes);
+  if (sender.endpoint) ForgetOtherCluster(routes);
   for (const std::unique_ptr<Node>& node : nodes_) node->left = node->named;
   std::vector<Node*> nodes = {nullptr};
   for (int i = 0; i < routes.nodes_size(); ++i) {
@@ -110,8 +109,8 @@ void Sessions::TakeRoutes(const Node& sender, const kv::v1::Routes& routes) {
     Leader& known = leaders_[static_cast<uint16_t>(shard.last_slot())];
     Node* const leader = shard.leader() < nodes.size() ? nodes[shard.leader()] : nullptr;
     if (leader == nullptr) continue;
-    // Release 0.2 sends no terms, and a restored cluster has lower ones. So a term does not count against the leader's
-    // own word, nor once the leader has failed.
+    // A restored cluster has lower terms. So a term does not count against the leader's own word, nor once the leader
+    // has failed.
     const bool outdated = known.node == nullptr || known.node == &sender || known.node->left ||
                           known.node->avoid_for > absl::ZeroDuration();
     if (outdated || shard.term() >= known.term) known = {leader, shard.term()};

@@ -22,11 +22,6 @@ constexpr int64_t kTicksUntilFirstByte = 3;
 // A probe may reach the hung node too, so another follows. Each gets a tick more than the one before.
 constexpr int64_t kMinProbeTicks = 2;
 constexpr int64_t kMaxProbeTicks = 40;
-// A node of release 0.4 says nothing while a large request trickles out of a proxy's buffer. So a connection that
-// begins with such a request, as that of a retry does, gets time for it.
-constexpr int64_t kOpeningTicks = 4;
-constexpr uint64_t kMinBytesPerTick = 16 << 10;
-constexpr uint64_t kMaxUploadTicks = 120;
 constexpr uint64_t kMinDownloadPerTick = 1024;
 // gRPC connects only while some thread polls.
 constexpr std::chrono::milliseconds kProbePoll(10);
@@ -74,7 +69,7 @@ class SilenceDetector {
     const std::optional<ChannelSocket::Traffic> now = socket_.Measure();
     if (!now.has_value()) return false;
     const ChannelSocket::Traffic before = std::exchange(traffic_, *now);
-    if (++age_ <= kOpeningTicks) upload_ticks_ = std::min(now->acknowledged / kMinBytesPerTick, kMaxUploadTicks);
+    ++age_;
     if (now->received - before.received >= kMinDownloadPerTick) downloads_until_ = age_ + kTicksUntilSilent;
     // The kernel of a frozen node acknowledges small requests too.
     if (now->unread || now->received > before.received || (now->unsent && now->acknowledged > before.acknowledged)) {
@@ -86,7 +81,7 @@ class SilenceDetector {
       return false;
     }
     const int64_t allowed = now->received == 0 ? kTicksUntilFirstByte : kTicksUntilSilent;
-    if (silence_.ticks >= allowed && silence_.break_at == 0 && std::cmp_greater(age_, upload_ticks_)) Probe(dial);
+    if (silence_.ticks >= allowed && silence_.break_at == 0) Probe(dial);
     return true;
   }
 
@@ -125,7 +120,6 @@ class SilenceDetector {
   Silence silence_;
   int64_t age_ = 0;
   int64_t downloads_until_ = 0;  // a value of age_
-  uint64_t upload_ticks_ = 0;
 };
 
 }  // namespace

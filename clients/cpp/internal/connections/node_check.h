@@ -2,8 +2,7 @@
 //
 // From behind a tunnel, or after a port has changed hands, such an address may lead to another cluster. So the routes
 // give each node's identity, and on every new connection a client first asks who is there. Endpoints may lead to any
-// node of the cluster (see cluster_binding.h). Nodes of release 0.3 and older have no identity, so they are used only
-// as endpoints.
+// node of the cluster (see cluster_binding.h).
 //
 // Read next: sessions.cc and node_connections.cc, which apply the check.
 #ifndef TROUPE_CLIENTS_CPP_INTERNAL_CONNECTIONS_NODE_CHECK_H_

@@ -57,7 +57,7 @@ class NodeCheckTest : public testing::TestWithParam<FakeIdentity> {
 
   void ReplaceAdvertised(FakeIdentity identity) {
     const std::string address = advertised_->endpoint();
-    advertised_.emplace("", kCoordinationVersion, address);
+    advertised_.emplace("", address);
     advertised_->identity = identity;
     Serve(*advertised_);
   }
@@ -106,15 +106,6 @@ TEST_F(NodeCheckTest, TheNodesOfAnEndpointsFormerClusterAreForgotten) {
   endpoint_.identity = FakeIdentity::kForeign;
   DiscoverAndStopEndpoint(client);
   ExpectNothingReachesAdvertised(client);
-}
-
-TEST_F(NodeCheckTest, AnOlderEndpointDuringAnUpgradeLeavesTheKnownNodesInUse) {
-  Client client({endpoint_.endpoint()});
-  Serve(endpoint_);
-  ASSERT_TRUE(client.Set("k", "v", {}, kCheckTimeout).Wait().ok());
-  endpoint_.identity = FakeIdentity::kNone;
-  DiscoverAndStopEndpoint(client);
-  ExpectServed(client, true);
 }
 
 TEST_F(NodeCheckTest, APinnedCallIsNotSentOnANewConnection) {

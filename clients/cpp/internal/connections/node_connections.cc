@@ -71,8 +71,8 @@ absl::Status SendOn(const Connection& connection, const Connection::Rpc& rpc, ab
     return ConnectionLostError(absl::StrCat(connection.address, " ended the call, as a node does that stops"));
   }
   absl::Status error = ToAbsl(status);
-  // A node marks its own UNAVAILABLE. One of release 0.4 does not, but it stays connected, so a connection that breaks
-  // now was the cause. If it stops, it closes the connection right after its refusal.
+  // A node marks its own UNAVAILABLE. Any other comes from a proxy, which stays connected, or from gRPC because the
+  // connection has broken.
   if (absl::IsUnavailable(error) && !IsNotApplied(error) &&
       !context.GetServerTrailingMetadata().contains("troupe-origin") &&
       connection.channel->WaitForStateChange(GRPC_CHANNEL_READY, absl::ToChronoTime(absl::Now() + kBreakShows))) {

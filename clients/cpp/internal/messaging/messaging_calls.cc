@@ -13,8 +13,7 @@ constexpr size_t kMaxSmallRequestBytes = 16 << 10;
 
 }  // namespace
 
-MessagingCalls::MessagingCalls(const ClientTarget& target)
-    : RetryingCalls(target, "a release without this call for pub/sub, topics and pools"), target_(target) {}
+MessagingCalls::MessagingCalls(const ClientTarget& target) : RetryingCalls(target), target_(target) {}
 
 FailoverOptions MessagingCalls::ChangeFailover(size_t request_bytes, absl::Duration timeout) {
   // A request ID is remembered for a minute, so the retries must end by then.

@@ -1,2 +1,0 @@
-// The path of this header in release 0.1.
-#include "actor/patterns/stream_core.h"  // IWYU pragma: export

@@ -1,2 +1,0 @@
-// The path of releases up to 0.3.
-#include "clients/cpp/placement_client.h"

@@ -22,7 +22,6 @@
 #include "server/api/duplex_method.h"
 #include "server/api/filter_parts.h"
 #include "server/api/handlers.h"
-#include "server/api/query_message.h"
 #include "server/node/node.h"
 #include "troupe/actor/v1/actor.pb.h"
 #include "troupe/actor/v1/host.pb.h"
@@ -205,7 +204,7 @@ ApiService ActorRpcs() {
        Unary<&ActorService::ListActors>(),
        allow::kMonitor,
        {.for_operators = true},
-       HttpBinding{"GET /api/v1/actors", kMonitoringRoutes, ReadLeniently}},
+       HttpBinding{"GET /api/v1/actors", kMonitoringRoutes}},
   };
   return {"troupe.actor.v1.ActorService", ServiceHealth::kWithNode, rows};
 }

@@ -5,14 +5,12 @@
 #include <vector>
 
 #include "cluster/operators/trace_service.h"
-#include "durable/actors/delivery_pause.h"
 #include "durable/actors/virtual_runtime.h"
 #include "kvstore/auth/auth_service.h"
 #include "kvstore/etcd/admin/keyspace_admin.h"
 #include "kvstore/etcd/users/user_import.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "server/api/handlers.h"
-#include "server/api/query_message.h"
 #include "server/node/node.h"
 #include "troupe/internal/v1/peer.pb.h"
 
@@ -25,9 +23,6 @@ static PlacementService& ServiceOf(const ApiBackend& api, ServiceTag<PlacementSe
   return api.node.placement_service();
 }
 static BackupService& ServiceOf(const ApiBackend& api, ServiceTag<BackupService>) { return api.node.backup(); }
-static durable::DeliveryPause ServiceOf(const ApiBackend& api, ServiceTag<durable::DeliveryPause>) {
-  return {api.node.kv().router(), api.node.virtual_actors().router()};
-}
 static etcd::KeyspaceAdmin ServiceOf(const ApiBackend& api, ServiceTag<etcd::KeyspaceAdmin>) {
   return etcd::KeyspaceAdmin(api.node.kv().router());
 }
@@ -73,24 +68,19 @@ void DeferringSplits(const ApiCall& call, typename LogicTraits<decltype(kLogic)>
   LogicTraits<decltype(kLogic)>::template Serve<kLogic>(call, request);
 }
 
-absl::Status ReadNodesQuery(const UrlQuery& query, google::protobuf::Message& request) {
-  if (ReadQuery(query, request).ok()) return absl::OkStatus();
-  return absl::InvalidArgumentError("history_seconds must be a number, such as 3600");
-}
-
 ApiService ClusterRpcs() {
   const RpcMethod operating{.for_operators = true};
   const std::vector<ApiMethod> rows = {
       {"GetStatus", Unary<&ClusterService::GetStatus>(), allow::kMonitor, operating,
-       HttpBinding{"GET /api/v1/status", kMonitoringRoutes, ReadLeniently}},
+       HttpBinding{"GET /api/v1/status", kMonitoringRoutes}},
       {"ListMembers", Unary<&ClusterService::ListMembers>(), allow::kMonitor, operating,
-       HttpBinding{"GET /api/v1/members", kMonitoringRoutes, ReadLeniently}},
+       HttpBinding{"GET /api/v1/members", kMonitoringRoutes}},
       {"GetShardMap", Unary<&ClusterService::GetShardMap>(), allow::kMonitor, operating,
-       HttpBinding{"GET /api/v1/shards", kMonitoringRoutes, ReadLeniently}},
+       HttpBinding{"GET /api/v1/shards", kMonitoringRoutes}},
       {"DescribeNodes", Unary<&ClusterService::DescribeNodes>(), allow::kMonitor, operating,
-       HttpBinding{"GET /api/v1/nodes", kMonitoringRoutes, ReadNodesQuery}},
+       HttpBinding{"GET /api/v1/nodes", kMonitoringRoutes}},
       {"ListEvents", Unary<&ClusterService::ListEvents>(), allow::kMonitor, operating,
-       HttpBinding{"GET /api/v1/events", kMonitoringRoutes, ReadLeniently}},
+       HttpBinding{"GET /api/v1/events", kMonitoringRoutes}},
       {"ForgetMember", Unary<&ClusterService::ForgetMember>(), allow::kAdminAction, operating},
   };
   return {"troupe.cluster.v1.ClusterService", ServiceHealth::kWithNode, rows};
@@ -100,7 +90,7 @@ ApiService PlacementRpcs() {
   const RpcMethod operating{.for_operators = true};
   const std::vector<ApiMethod> rows = {
       {"GetPlacement", Unary<&PlacementService::GetPlacement>(), allow::kMonitor, operating,
-       HttpBinding{"GET /api/v1/placement", kMonitoringRoutes, ReadLeniently}},
+       HttpBinding{"GET /api/v1/placement", kMonitoringRoutes}},
       {"DrainNode", Unary<&PlacementService::DrainNode>(), allow::kAdminAction, operating},
       {"DecommissionNode", Unary<&PlacementService::DecommissionNode>(), allow::kAdminAction, operating},
       {"ConfigurePlacement", Unary<&PlacementService::ConfigurePlacement>(), allow::kAdminAction, operating},
@@ -113,19 +103,15 @@ ApiService PlacementRpcs() {
 
 ApiService BackupRpcs() {
   const RpcMethod reading{.answers_may_be_large = true};
-  const RpcMethod operating{.for_operators = true};
   const std::vector<ApiMethod> rows = {
       {"VerifyShard", Unary<&BackupService::VerifyShard>(), allow::kAdmin},
       {"VerifyFiles", Unary<&BackupService::VerifyFiles>(), allow::kAdmin},
       // Every read of a backup names the moment that one of these two calls gives.
       {"HoldShard", Unary<DeferringSplits<&BackupService::HoldShard>>(), allow::kAdminDataTransfer},
       {"OpenSnapshot", Unary<DeferringSplits<&BackupService::OpenSnapshot>>(), allow::kAdminDataTransfer},
-      {"ReadBucket", Unary<DeferringSplits<&BackupService::ReadBucket>>(), allow::kAdmin, reading},
       {"ReadShard", Unary<DeferringSplits<&BackupService::ReadShard>>(), allow::kAdmin, reading},
       {"ReadSystemRows", Unary<DeferringSplits<&BackupService::ReadSystemRows>>(), allow::kAdmin, reading},
       {"HashShard", Unary<DeferringSplits<&BackupService::HashShard>>(), allow::kAdmin},
-      {"PauseDelivery", Unary<&durable::DeliveryPause::PauseDelivery>(), allow::kAdminAction, operating},
-      {"ResumeDelivery", Unary<&durable::DeliveryPause::ResumeDelivery>(), allow::kAdmin, operating},
       {"RestoreKeys", Unary<DeferringSplits<&BackupService::RestoreKeys>>(), allow::kAdminDataTransfer},
       {"RestoreSystemRows", Unary<&BackupService::RestoreSystemRows>(), allow::kAdminOpaqueAction},
       {"RaiseRevisions", Unary<DeferringSplits<&BackupService::RaiseRevisions>>(), allow::kAdminDataTransfer},

@@ -81,12 +81,13 @@ struct ApiHandler {
 using UrlQuery = std::map<std::string, std::string>;
 
 // Serves a unary RPC or a long poll over HTTP: the request's fields are query parameters, and the response is JSON.
+// A parameter that is unknown, repeated or malformed is rejected.
 struct HttpBinding {
-  std::string_view pattern = {};  // such as "GET /api/v1/leases"; empty for none
-  // These two keep the behaviour of released routes. By default, a route is audited under its pattern, and rejects a
-  // parameter that is unknown, repeated or malformed.
-  std::string_view audited_as = {};
-  absl::Status (*read_query)(const UrlQuery&, google::protobuf::Message& request) = nullptr;
+  std::string_view pattern = {};     // such as "GET /api/v1/leases"; empty for none
+  std::string_view audited_as = {};  // by default, the route is audited under its pattern
+  // The parameters that are no fields of the request, and the function that puts them into it.
+  std::vector<std::string> more_parameters = {};
+  absl::Status (*read_more)(const UrlQuery&, google::protobuf::Message& request) = nullptr;
 };
 
 // Names in the audit log that several routes share.

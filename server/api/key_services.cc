@@ -10,7 +10,6 @@
 #include "proto/rpc_status.h"
 #include "server/api/filter_parts.h"
 #include "server/api/handlers.h"
-#include "server/api/query_message.h"
 #include "server/api/session_stream.h"
 #include "server/node/node.h"
 #include "troupe/kv/v1/coordination.pb.h"
@@ -217,14 +216,16 @@ std::unique_ptr<RpcStream> OpenKvSession(const ApiCall& call) {
   return std::make_unique<SessionStream>(api.node.kv(), api.sessions, api.reconnect_rounds, call.rpc);
 }
 
-absl::Status ReadKeysQuery(const UrlQuery& query, google::protobuf::Message& request) {
+absl::Status ReadKeyRange(const UrlQuery& query, google::protobuf::Message& request) {
   auto& list = static_cast<kv1::ListRequest&>(request);
   for (const auto& [name, value] : query) {
     if (name == "from" && !value.empty()) list.mutable_range()->set_from_key(value);
     if (name == "to" && !value.empty()) list.mutable_range()->set_to_key(value);
-    if (name == "reverse" && value == "true") list.mutable_range()->set_reverse(true);
+    if (name != "reverse" || value == "false") continue;
+    if (value != "true") return absl::InvalidArgumentError("reverse must be true or false");
+    list.mutable_range()->set_reverse(true);
   }
-  return ReadLeniently(query, list);
+  return absl::OkStatus();
 }
 
 ApiService KvRpcs() {
@@ -239,7 +240,7 @@ ApiService KvRpcs() {
       {"Get", Unary<&KvService::Get, Authorize>(), allow::kGranted, reading},
       {"BatchGet", Unary<&KvService::BatchGet, Authorize>(), allow::kGranted, reading},
       {"List", Unary<&KvService::List, Authorize>(), allow::kGranted, reading,
-       HttpBinding{"GET /api/v1/keys", kKeyReadRoutes, ReadKeysQuery}},
+       HttpBinding{"GET /api/v1/keys", kKeyReadRoutes, {"from", "reverse", "to"}, ReadKeyRange}},
       {"Scan", Unary<ServeScan, Authorize>(), allow::kGranted, scanning},
       {"Set", Unary<&KvService::Set, Authorize>(), allow::kGranted, atomic},
       {"SetTtl", Unary<&KvService::SetTtl, Authorize>(), allow::kGranted, atomic},

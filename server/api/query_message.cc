@@ -56,17 +56,13 @@ std::set<std::string> ParameterNames(const google::protobuf::Message& message) {
 }
 
 absl::Status ReadQuery(const UrlQuery& query, google::protobuf::Message& message) {
+  absl::Status status;
   for (const auto& [name, value] : query) {
     if (const char* expected = SetParameter(message, name, value)) {
-      return absl::InvalidArgumentError(absl::StrCat(name, " must be ", expected));
+      status.Update(absl::InvalidArgumentError(absl::StrCat(name, " must be ", expected)));
     }
   }
-  return absl::OkStatus();
-}
-
-absl::Status ReadLeniently(const UrlQuery& query, google::protobuf::Message& message) {
-  for (const auto& [name, value] : query) SetParameter(message, name, value);
-  return absl::OkStatus();
+  return status;
 }
 
 }  // namespace troupe

@@ -12,10 +12,8 @@ namespace troupe {
 
 // The message's singular fields of the types string, bytes, bool, uint32 and uint64.
 std::set<std::string> ParameterNames(const google::protobuf::Message& message);
-// Skips unknown parameters. kInvalidArgument for a malformed one.
+// Skips unknown parameters. kInvalidArgument for a malformed one, but the others are read all the same.
 absl::Status ReadQuery(const UrlQuery& query, google::protobuf::Message& message);
-// Skips malformed ones too, and takes any bytes for a string, so it never fails.
-absl::Status ReadLeniently(const UrlQuery& query, google::protobuf::Message& message);
 
 }  // namespace troupe
 

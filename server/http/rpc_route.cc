@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -59,11 +60,13 @@ class JsonCall final : public RpcCall {
   const HttpServer::Respond respond_;
 };
 
-// It is strict by default, since a misspelled `discard` would replay what should be deleted.
+// It is strict, since a misspelled `discard` would replay what should be deleted.
 absl::Status ReadRequest(const HttpBinding& binding, const HttpRequest& request, google::protobuf::Message& message) {
-  if (binding.read_query != nullptr) return binding.read_query(request.query, message);
-  absl::Status known = CheckParameterNames(request, ParameterNames(message));
-  return known.ok() ? ReadQuery(request.query, message) : known;
+  std::set<std::string> names = ParameterNames(message);
+  names.insert(binding.more_parameters.begin(), binding.more_parameters.end());
+  absl::Status status = CheckParameterNames(request, names);
+  if (status.ok()) status = ReadQuery(request.query, message);
+  return status.ok() && binding.read_more != nullptr ? binding.read_more(request.query, message) : status;
 }
 
 absl::Status ApplyFilter(const ApiMethod& rpc, const FilterContext& context, google::protobuf::Message& request) {
@@ -81,7 +84,7 @@ absl::Status AuthorizeAs(const char* path, const FilterContext& context, google:
 
 absl::Status AuthorizeQuery(const ApiMethod& rpc, const FilterContext& context, const HttpRequest& request) {
   const std::unique_ptr<google::protobuf::Message> message(rpc.handler.request->New());
-  ReadLeniently(request.query, *message).IgnoreError();
+  ReadQuery(request.query, *message).IgnoreError();  // AnswerWithRpc reports a malformed parameter
   return ApplyFilter(rpc, context, *message);
 }
 

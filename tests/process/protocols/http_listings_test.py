@@ -50,6 +50,30 @@ class ListingTest(node.NodeTest):
             if series.startswith("troupe_kv_requests_total") and '"list"' in series
         )
 
+    def test_a_misspelled_repeated_or_malformed_parameter_is_refused(self):
+        routes = ("status", "members", "shards", "placement", "nodes", "events", "actors", "keys")
+        refusals = {f"{route}?prefx=a": 'there is no parameter "prefx"' for route in routes} | {
+            "keys?reverse=1": "reverse must be true or false",
+            "keys?keys_only=yes": "keys_only must be true or false",
+            "keys?from=a&from=b": "give from only once",
+            "events?page_size=many": "page_size must be a number",
+            "actors?name_prefix=%ff": "name_prefix must be UTF-8",
+        }
+        for query, message in refusals.items():
+            with self.subTest(query):
+                status, _, body = self.n1.http("/api/v1/" + query)
+                self.assertEqual(status, 400)
+                self.assertIn(message, json.loads(body)["error"])
+
+    def test_the_documented_parameters_are_accepted(self):
+        self.write([b"k/a", b"k/b", b"k/c", b"k/d", b"other"])
+        for reverse, expected in (("false", [b"k/b", b"k/c"]), ("true", [b"k/c", b"k/b"])):
+            bounds = {"from": "k/b", "to": "k/d", "reverse": reverse}
+            pages = self.pages("keys", prefix="k/", keys_only="true", page_size=1, **bounds)
+            self.assertEqual([base64.b64decode(each["key"]) for page in pages for each in page["entries"]], expected)
+        for query in ("keys?from=&to=", "events?node=n1&page_size=5", "actors?name_prefix=shard&node=n1&page_size=5"):
+            self.assertEqual(self.n1.http("/api/v1/" + query)[0], 200, query)
+
     def test_a_folder_listing_seeks_past_subfolders(self):
         self.write([b"a", b"a/", b"a//x", b"a0", b"b:1", b"\xff/\xff", *(b"a/big/%d" % i for i in range(3000))])
         self.assertEqual(self.folder(), ([b"a/", b"\xff/"], [b"a", b"a0", b"b:1"]))

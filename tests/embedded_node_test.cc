@@ -134,7 +134,14 @@ TEST(AppFlagsTest, TakesTheAppsFlagsAndLeavesTheRest) {
   EXPECT_EQ(size, "9");
   EXPECT_EQ(TakeAppFlags(app, {"--size=1", "--size=2"}).status().message(), "--size: given twice");
   EXPECT_EQ(TakeAppFlags(app, {"--size", "--name=n1"}).status().message(), "--size: needs a value: --size=VALUE");
-  EXPECT_FALSE(TakeAppFlags(app.Flag("listen", &size, ""), {}).ok());
+}
+
+TEST(AppFlagsTest, TheAppsFlagWinsOverThatOfTheNode) {
+  std::string listen;
+  App app;
+  app.Flag("listen", &listen, "the program's own address");
+  EXPECT_THAT(TakeAppFlags(app, {"--listen=:80", "--name=n1"}).value(), ::testing::ElementsAre("--name=n1"));
+  EXPECT_EQ(listen, ":80");
 }
 
 }  // namespace

@@ -100,7 +100,8 @@ class App {
   App& OnStart(StartHook hook);
 
   // Makes NodeMain accept --NAME=VALUE and store it in `value`, whose present content is the default. Flags are parsed
-  // before any actor is spawned, so pass actors the pointer.
+  // before any actor is spawned, so pass actors the pointer. If the node has a flag of this name, the program's flag
+  // wins, and the node reads its setting only from the environment or the config file.
   App& Flag(std::string name, std::string* value, std::string help);
 
   // Adds a series to /metrics. `read` is called on the HTTP server's thread, so it must be thread-safe and quick.

@@ -1,4 +1,4 @@
-# Released APIs keep working, so this version satisfies a request for any older one.
+# A request names the oldest version that a project accepts, so this version satisfies a request for any older one.
 set(PACKAGE_VERSION "@VERSION@")
 if(PACKAGE_FIND_VERSION VERSION_LESS_EQUAL PACKAGE_VERSION)
   set(PACKAGE_VERSION_COMPATIBLE TRUE)

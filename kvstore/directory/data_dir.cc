@@ -94,7 +94,7 @@ absl::StatusOr<NodeFile> FindNode(const std::string& directory) {
   return empty.ok() ? absl::StatusOr<NodeFile>(NodeFile()) : empty;
 }
 
-// Release 0.1 had no replicas, so --replace-copy is no remedy for a directory that holds its data.
+// Release 0.1 had no replicas, so --reinitialize is no remedy for a directory that holds its data.
 absl::Status ExplainIfUnreplicated(const std::string& directory, const absl::Status& error) {
   if (!absl::IsDataLoss(error) || Exists(directory + "/log") ||
       ReadFile(directory + "/STORE").value_or("") != kLegacyStoreText) {

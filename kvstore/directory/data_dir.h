@@ -46,7 +46,7 @@ class FileGuard;
 // knows none, from those that it is told to join. Clusters of two nodes have one copy of each shard.
 bool OthersMayHaveCopies(const std::vector<std::string>& peers, bool join);
 // The error of a node that is to be replaced though nobody has copies. `why` says in its first line what is damaged,
-// and then advises --replace-copy.
+// and then advises --reinitialize.
 absl::Status NobodyHasCopiesError(const absl::Status& why);
 
 // Whether DataDir::Open has refused to create a cluster, because of Bootstrap::kNever.

@@ -109,7 +109,7 @@ std::vector<std::string> SettingNames() {
 std::vector<std::string> FlagNames() {
   std::vector<std::string> flags;
   for (const SettingInfo& info : Settings()) flags.push_back("--" + info.name);
-  flags.insert(flags.end(), {"--reinitialize", "--replace-copy", "--config", "--print-config", "--version", "--help"});
+  flags.insert(flags.end(), {"--reinitialize", "--config", "--print-config", "--version", "--help"});
   return flags;
 }
 
@@ -157,7 +157,7 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& args) {
     const char* example = ValueExample(flag);
     if (example == nullptr) {
       if (equals != std::string::npos) return Invalid(absl::StrCat(flag, ": takes no value"));
-      if (flag == "--reinitialize" || flag == "--replace-copy") {
+      if (flag == "--reinitialize") {
         flags.replace_copy = true;
       } else {
         flags.action = ParsedConfig::Action::kPrintConfig;
@@ -279,7 +279,7 @@ absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& arg
 
 absl::StatusOr<ParsedConfig> CompleteNodeConfig(const NodeConfig& config) {
   std::vector<std::string> args;
-  if (config.replace_copy) args.emplace_back("--replace-copy");
+  if (config.replace_copy) args.emplace_back("--reinitialize");
   for (const SettingInfo& info : Settings()) {
     const std::string value = info.Get(config);
     if (value != info.Get(NodeConfig())) args.push_back(absl::StrCat("--", info.name, "=", value));

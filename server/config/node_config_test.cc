@@ -220,7 +220,7 @@ TEST(NodeConfigTest, HelpAndVersionAreGivenWhateverElseIsWrong) {
 
 TEST(NodeConfigTest, HelpKnowsEveryFlag) {
   const std::string help(NodeHelp());
-  for (const char* word : {"--name=", "--listen=", "--advertise=", "--join=", "--reinitialize", "--replace-copy",
+  for (const char* word : {"--name=", "--listen=", "--advertise=", "--join=", "--reinitialize",
                            "--data-dir=", "--log-level=", "--config=", "--print-config", "--version", "--help",
                            "--disk-reserve=", "--http=", "--log-format=", "TROUPE_DATA_DIR"}) {
     EXPECT_THAT(help, HasSubstr(word));
@@ -232,7 +232,6 @@ TEST(NodeConfigTest, EachFlagBeginsALineOfItsOwnInTheHelp) {
   for (const auto page : {NodeHelp, NodeClusterHelp, NodeSecurityHelp, NodeTracingHelp, NodeTuningHelp})
     pages += page();
   for (const std::string& flag : NodeFlags()) {
-    if (flag == "--replace-copy") continue;  // an alias
     EXPECT_THAT(pages, testing::ContainsRegex("\n  " + flag + "[= ]"));
   }
 }
@@ -438,7 +437,7 @@ TEST(NodeConfigTest, BrokenTomlIsNamedWithItsPlace) {
   EXPECT_THAT(machine.FileError("name = \"n1\"\nlisten = \n"), StartsWith("a.toml:2:"));
   EXPECT_THAT(machine.FileError("name = \"n1\nlisten = \"a:1\"\n"), StartsWith("a.toml:1:"));
   EXPECT_THAT(machine.FileError("name = \"a\"\nname = \"b\"\n"), StartsWith("a.toml:2:"));
-  EXPECT_THAT(machine.FileError("name = \"\xff\"\n"), StartsWith("a.toml:1:"));
+  EXPECT_THAT(machine.FileError("name = \"n1\"\n# caf\xe9\n"), StartsWith("a.toml:2: the input is not UTF-8 text"));
 }
 
 TEST(NodeConfigTest, AFileThatCannotBeReadIsNamedWithWhoAskedForIt) {

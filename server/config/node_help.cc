@@ -31,7 +31,6 @@ Data
                               10GiB, a percentage of the volume, or auto (default: the size of the
                               node's data, but at most 5% of the volume and at least 256MiB)
   --reinitialize              rebuild this node's corrupt or lost data from other replicas
-                              (alias: --replace-copy)
 
 Other protocols
   --http=HOST:PORT            address of the console, metrics and HTTP API, or off (default:

@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "server/config/node_config.h"
 
 namespace troupe {
 
@@ -15,40 +14,6 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
     if (!values.emplace("--" + flag.name, flag.value).second) {
       return absl::InvalidArgumentError(absl::StrCat("the program declares --", flag.name, " twice"));
     }
-  }
-  // Programs written for earlier releases may use these names. The node then reads them from its environment or file.
-  const std::set<std::string> newer = {"--zone",
-                                       "--storage",
-                                       "--replace-after",
-                                       "--replicas",
-                                       "--shards",
-                                       "--bootstrap-expect",
-                                       "--tls-cert",
-                                       "--tls-key",
-                                       "--tls-ca",
-                                       "--tls-mode",
-                                       "--metrics-listen",
-                                       "--threads",
-                                       "--memory",
-                                       "--websocket-origins",
-                                       "--otlp-endpoint",
-                                       "--otlp-ca",
-                                       "--otlp-headers-file",
-                                       "--trace-sample-ratio",
-                                       "--pin-threads",
-                                       "--etcd-listen",
-                                       "--etcd-advertise",
-                                       "--etcd-tls-cert",
-                                       "--etcd-tls-key",
-                                       "--etcd-tls-ca",
-                                       "--http-tls-cert",
-                                       "--http-tls-key",
-                                       "--peer-transport",
-                                       "--keep-cluster",
-                                       "--reinitialize"};
-  for (const std::string& flag : NodeFlags()) {
-    if (!values.contains(flag) || newer.contains(flag)) continue;
-    return absl::InvalidArgumentError(absl::StrCat("the program declares ", flag, ", which is a flag of the node"));
   }
   std::vector<std::string> others;
   std::set<std::string> given;

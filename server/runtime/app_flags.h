@@ -10,7 +10,8 @@
 
 namespace troupe {
 
-// Stores the values of the App's flags, and returns the other arguments.
+// Stores the values of the App's flags, and returns the other arguments. A flag of the App hides the node's flag of the
+// same name.
 absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std::vector<std::string>& args);
 
 // The named actors, and then TYPE:ID for each type of virtual actor, separated by commas.

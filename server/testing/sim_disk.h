@@ -28,7 +28,7 @@ class SimDisk {
   virtual void Fail(Random& random) = 0;
   // Ends the run as the power does when it fails: a part of what was not synced is lost.
   virtual void Crash(Random& random) = 0;
-  // Removes everything, as --replace-copy does.
+  // Removes everything, as --reinitialize does.
   virtual void Wipe() = 0;
   // A snapshot of the volume, as a crash could leave it. Null if the disk is none in memory.
   virtual std::unique_ptr<SimDisk> Copy(Random& /*random*/) const { return nullptr; }

@@ -53,7 +53,7 @@ class SimMachines {
     if (up(name)) machines_[name].executor->SetWallTime(now);
   }
 
-  // Makes the machine, whose node must be down, one with an empty disk, as --replace-copy does.
+  // Makes the machine, whose node must be down, one with an empty disk, as --reinitialize does.
   void Replace(const std::string& name);
   // Kills the node and gives it an empty volume. The previous volume is kept, detached.
   void Wipe(const std::string& name);

@@ -18,7 +18,7 @@ namespace troupe {
 namespace {
 
 absl::Status OnlyCopyDamaged(const absl::Status& why) {
-  // This is no kDataLoss, for which --replace-copy would set the only copy aside.
+  // This is no kDataLoss, for which --reinitialize would set the only copy aside.
   return absl::FailedPreconditionError(
       absl::StrCat(why.message(),
                    "\n  no other node has a replica: put the directory back as it was, or restore a "

@@ -213,7 +213,7 @@ class RecoverTest(node.NodeTest):
         self.assertIn("cannot write", self.refusal("--yes", n2.data_dir, n3.data_dir))
         os.rmdir(obstacle)
         address = n3.address
-        self.assert_start_fails(n3, "finish it: troupe-node recover apply", "--replace-copy")
+        self.assert_start_fails(n3, "finish it: troupe-node recover apply", "--reinitialize")
         self.assertIn("was interrupted", self.refusal("inspect", n3.data_dir))
 
         resumed = self.recover("--yes", n2.data_dir, n3.data_dir).stdout
@@ -373,7 +373,7 @@ class RecoverTest(node.NodeTest):
         n1.kv.Set(kv_pb2.SetRequest(key=b"kept", value=b"v"), timeout=node.DEADLINE)
         n1.stop()
         report = self.recover("inspect", n1.data_dir).stdout
-        self.assertIn("iconv -f UTF-16", self.refusal("plan", self.save("wide.json", report, encoding="utf-16")))
+        self.assertIn("if it is UTF-16", self.refusal("plan", self.save("wide.json", report, encoding="utf-16")))
         notepad = {"encoding": "utf-8-sig", "newline": "\r\n"}
         plan = self.recover("plan", self.save("n1.json", report, **notepad)).stdout
         self.recover("apply", self.save("plan.json", plan, **notepad), n1.data_dir)

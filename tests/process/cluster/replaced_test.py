@@ -1,4 +1,4 @@
-"""Nodes whose disks have lost something: the log needs --replace-copy, all else comes back by itself. And what is not whole
+"""Nodes whose disks have lost something: the log needs --reinitialize, all else comes back by itself. And what is not whole
 any more is refused with the way out."""
 
 import os

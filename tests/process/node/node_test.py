@@ -250,7 +250,7 @@ class StartTest(ProcessTest):
         with open(current, "w") as file:
             file.write("MANIFEST-999999\n")
         self.assert_does_not_start(re.escape(os.path.join(n1.data_dir, "log")) + r".*\n  .*--reinitialize", target=n1)
-        self.assert_does_not_start(r"--reinitialize needs other nodes", "--replace-copy", target=n1)
+        self.assert_does_not_start(r"--reinitialize needs other nodes", "--reinitialize", target=n1)
         with open(current, "w") as file:
             file.write(before)
         # The log has all that the state had, since it is short.

@@ -217,12 +217,12 @@ class MigrationTest(node.NodeTest):
                 damage(max(pathlib.Path(n1.data_dir).glob(pattern)))
                 self.assert_refused_and_unchanged(n1, r"cannot migrate .*\n  the old data is unchanged: restore")
 
-    def test_replace_copy_does_not_set_the_only_data_aside(self):
+    def test_reinitialize_does_not_set_the_only_data_aside(self):
         for name in ("NODE", "state/CURRENT"):
             for damage in (os.remove, lambda path: path.write_text("junk")):
                 n1, _, _ = self.unpack("cluster")
                 damage(pathlib.Path(n1.data_dir, name))
-                self.assert_refused_and_unchanged(n1, "no other node has", "--replace-copy")
+                self.assert_refused_and_unchanged(n1, "no other node has", "--reinitialize")
 
     def test_a_store_behind_a_link_is_refused(self):
         n1, = self.unpack("single")

@@ -61,7 +61,7 @@ ExitCode NoTime(CommandCall call, std::string_view what, const std::string& text
 ExitCode Write(CommandCall call, const std::string& value, const SetOptions& options) {
   const std::string& key = call.invocation.arguments[0].text;
   const auto written = call.api.Set(key, value, options, call.invocation.settings.timeout).Wait();
-  // Without a key state, these two codes are about the lease and the cluster version.
+  // Without a key state, these two codes are about the lease.
   const bool about_key = options.lease == 0 || KeyStateOf(written.status()).has_value();
   if (absl::IsFailedPrecondition(written.status()) && about_key) {
     return PrintConditionFailed(call, key, options.condition, written.status());
@@ -189,7 +189,7 @@ Command DefineGet() {
                     {"--together", "", "read all keys at one point in time; at most 1,000 keys and 2 MiB"}},
           .summary = "print the values of keys",
           .details =
-              "Reads are linearizable unless --max-age is given. --together needs cluster version 11.\n"
+              "Reads are linearizable unless --max-age is given.\n"
               "A missing key prints (not found) on stderr, or a null value in JSON, and exits with 1.\n"
               "-o raw prints only the bytes of the value, without a trailing newline.",
           .examples = "get user:1\nget user:1 user:2 --together -o json"};
@@ -259,8 +259,7 @@ static ExitCode RunTtl(CommandCall call) {
     } else if (entry->lease != 0) {
       call.print.Line("until lease " + FormatLeaseId(entry->lease) + " ends");
     } else if (millis == 0) {
-      // Released scripts may compare the plain format with these words.
-      call.print.Line(call.print.format() == Format::kTable ? "no TTL; the key does not expire" : "it stays");
+      call.print.Line(call.print.format() == Format::kTable ? "no TTL; the key does not expire" : "none");
     } else {
       call.print.Line(absl::FormatDuration(absl::Ceil(entry->ttl, absl::Seconds(1))));
     }
@@ -329,8 +328,7 @@ static ExitCode RunIncr(CommandCall call) {
   const auto sum =
       (has_ttl ? call.api.IncrementWithTtl(key, by, *ttl, timeout) : call.api.Increment(key, by, timeout)).Wait();
   const std::optional<KvApi::KeyState> state = KeyStateOf(sum.status());
-  // Without a key state, the cluster version is too low for a TTL. That is an error, not an answer about the key.
-  if (absl::IsFailedPrecondition(sum.status()) && (state.has_value() || !has_ttl)) {
+  if (absl::IsFailedPrecondition(sum.status())) {
     if (IsText(call.print.format())) {
       const absl::string_view why = sum.status().message();
       call.print.No(state ? absl::StrCat(ValueNow(*state), "; nothing was added") : Harmless({why.data(), why.size()}));
@@ -359,7 +357,7 @@ Command DefineIncr() {
           .details =
               "A missing key counts as 0. BY may be negative. If the value is not an integer, or the result\n"
               "overflows 64 bits, nothing is written and the exit code is 1.\n"
-              "An existing key keeps its TTL. --ttl needs cluster version 6; see help upgrade.",
+              "An existing key keeps its TTL.",
           .examples = "incr visits\nincr stock:7 -2\nincr requests:ada --ttl=1m"};
 }
 
@@ -419,8 +417,7 @@ Command DefineList() {
           .summary = "list the keys that start with PREFIX, in byte order",
           .details =
               "A listing is not a snapshot: it may show writes that are made while it runs.\n"
-              "If more keys remain, stderr has the --after token of the next page.\n"
-              "--from, --to and --reverse need cluster version 11.",
+              "If more keys remain, stderr has the --after token of the next page.",
           .examples = "list user: --limit=10\nlist --keys-only --limit=0\nlist log/ --to=log/2026 --reverse --limit=1"};
 }
 

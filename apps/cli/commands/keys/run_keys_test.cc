@@ -39,7 +39,7 @@ TEST_F(KeyCommandsTest, SetGivesAKeyAnEndAndTtlShowsAndChangesIt) {
   EXPECT_EQ(Do("ttl session:7"), "720h\n||0");
   EXPECT_EQ(Do("ttl session:7 none"), "OK  version 4   shard 11\n||0");
   EXPECT_EQ(Do("ttl session:7"), "no TTL; the key does not expire\n||0");
-  EXPECT_EQ(Do("ttl session:7 -o plain"), "it stays\n||0");
+  EXPECT_EQ(Do("ttl session:7 -o plain"), "none\n||0");
 }
 
 TEST_F(KeyCommandsTest, AnEscapedValueComesWithANote) {
@@ -87,14 +87,12 @@ TEST_F(KeyCommandsTest, IncrPrintsTheSumAndTakesNegativeNumbers) {
   EXPECT_EQ(Do("incr visits 1.5"), "|error: incr: BY: \"1.5\" is not a whole number that fits in 64 bits\n|2");
 }
 
-TEST_F(KeyCommandsTest, IncrPassesItsTtlAndReportsALowClusterVersionAsAnError) {
+TEST_F(KeyCommandsTest, IncrPassesItsTtl) {
   EXPECT_EQ(Do("incr hits 2 --ttl=1d"), "2\n||0");
   EXPECT_EQ(api_.entries.at("hits").ttl, absl::Hours(24));
   EXPECT_EQ(Do("incr hits --ttl=0"), Do("set hits 1 --ttl=0"));
   api_.Put("color", "red");
   EXPECT_EQ(Do("incr color --ttl=1s"), Do("incr color"));
-  api_.failure = absl::FailedPreconditionError("needs cluster version 6");
-  EXPECT_EQ(Do("incr hits --ttl=1s"), "|error: needs cluster version 6\n|5");
 }
 
 TEST_F(KeyCommandsTest, IncrOfWhatIsNoNumberIsANo) {
@@ -128,8 +126,6 @@ TEST_F(KeyCommandsTest, GetTogetherPrintsLikeGetFromOneAtomicRead) {
     EXPECT_EQ(api_.snapshots, 1);
   }
   EXPECT_THAT(Do("get a --together --max-age=1s"), testing::HasSubstr("exclude each other"));
-  api_.failure = absl::FailedPreconditionError("needs cluster version 11");
-  EXPECT_EQ(Do("get a b --together"), "|error: needs cluster version 11\n|5");
 }
 
 TEST_F(KeyCommandsTest, ListAndScanTakeARange) {

@@ -35,10 +35,6 @@ build_commit() {
   git archive "$1" | tar -x -C "$tree"
   [[ ! -e .troupe/cache.bazelrc ]] || cp .troupe/cache.bazelrc "$tree/.troupe/"
   cp .troupe/compiler.bazelrc "$tree/.troupe/"
-  # Up to release 0.5, GCC 13 and later need this configuration to accept the precompiled headers.
-  if [[ $HOSTTYPE == x86_64 ]] && (($("${CC:-gcc}" -dumpversion | cut -d. -f1) >= 13)); then
-    sed -n 's/^build:\(gcc1[34]_x86\) .*/build --config=\1/p' "$tree/.bazelrc" >>"$tree/.troupe/compiler.bazelrc"
-  fi
   # No Bazel server stays, since it would take memory from what is measured.
   local flags=(--output_base="$home/bazel" --max_idle_secs=5)
   if ! (cd "$tree" && run_bazel "$log" "${flags[@]}" build --config=opt //apps:troupe-bench); then

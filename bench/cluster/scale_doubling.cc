@@ -78,18 +78,13 @@ ExtraSpace SampleExtraSpace(const std::string& directory, const std::atomic<uint
 absl::Status AwaitReportedSize(TroupeCluster& node) {
   return node.Await("the node reports its size", absl::Minutes(1), absl::Milliseconds(100), [&] {
     if (absl::Status balanced = node.AwaitBalance(); !balanced.ok()) return balanced;
-    const cluster::v1::NodePlacement& report = node.placement().nodes(0);
-    return report.has_spare_bytes() && report.data_bytes() == 0 ? absl::UnavailableError("it is 0") : absl::OkStatus();
+    return node.placement().nodes(0).data_bytes() == 0 ? absl::UnavailableError("it is 0") : absl::OkStatus();
   });
 }
 
 // What one split reserves. NodePlacement.reserved_bytes cannot tell, because it shrinks while the split writes.
-double ReservationOfSplit(const cluster::v1::NodePlacement& node, const std::string& directory) {
-  if (node.has_spare_bytes()) {
-    return static_cast<double>(SplitPeakBytes({.bytes = node.data_bytes() / kShardsBeforeDoubling}));
-  }
-  // Release 0.6 reports no sizes and reserves nothing, but checks for this much.
-  return 1.25 * AllocatedBytes(directory + "/state") / kShardsBeforeDoubling;
+double ReservationOfSplit(const cluster::v1::NodePlacement& node) {
+  return static_cast<double>(SplitPeakBytes({.bytes = node.data_bytes() / kShardsBeforeDoubling}));
 }
 
 absl::Status DoubleIdleNode(const BenchRun& run, bool baseline) {
@@ -105,7 +100,7 @@ absl::Status DoubleIdleNode(const BenchRun& run, bool baseline) {
   if (!status.ok()) return status;
 
   const std::string directory = absl::StrCat(run.directory, "/", node.name(0));
-  const double reserved = ReservationOfSplit(node.placement().nodes(0), directory);
+  const double reserved = ReservationOfSplit(node.placement().nodes(0));
   const double written_before = node.Sum(WrittenBytes);
   const double cpu_before = node.Sum(CpuSeconds);
   std::atomic<uint32_t> shards = kShardsBeforeDoubling;

@@ -125,7 +125,7 @@ void NoteMissingSpans(Printer& print, const tracing::v1::GetTraceResponse& trace
   }
   if (trace.unreachable_nodes().empty()) return;
   print.Note(absl::StrCat("note: spans may be missing from ", Harmless(absl::StrJoin(trace.unreachable_nodes(), ", ")),
-                          ": unreachable, or running a release without tracing"));
+                          ": unreachable"));
 }
 
 }  // namespace

@@ -4,7 +4,6 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
 #include "clients/cpp/internal/messaging/handler_pool.h"
 #include "clients/cpp/internal/messaging/messaging_calls.h"
 #include "troupe/messaging/v1/durable_topics.grpc.pb.h"

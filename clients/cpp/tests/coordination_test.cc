@@ -19,7 +19,6 @@ namespace {
 
 using absl::StatusCode;
 using testing::ElementsAre;
-using testing::HasSubstr;
 
 void Send(FakeCoordinationNode::WatchWriter& writer, const std::string& text) {
   kv::v1::WatchResponse response;

@@ -5,7 +5,7 @@ import json
 import claims
 import cli_jobs
 from cli_jobs import NO, USAGE
-from otlp_collector import Collector, span_counts
+from otlp_collector import span_counts
 
 GET, SET = "troupe.kv.v1.KvService/Get", "troupe.kv.v1.KvService/Set"
 UNKNOWN_ID = "1" * 32

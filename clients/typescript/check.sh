@@ -29,6 +29,10 @@ cp "$sdk"/dist/conformance/{commands,counter,driver,page,scripted-flow,values}.j
 # the package's own bundle.
 "$sdk/node_modules/.bin/esbuild" page.js --bundle --platform=browser --format=esm --log-level=warning --outdir=site
 cp node_modules/@troupe/client/dist/troupe.js site/
+if grep -l WebAssembly site/*.js; then
+  echo "these bundles contain hash-wasm, although browsers do not route; import it only in src/routing" >&2
+  exit 1
+fi
 awk '/^```/ { inside = $0 == "```html"; next } inside' "$sdk/README.md" >site/example.html
 echo '{"transport": "websocket", "sends_origin": true,
        "lacks": ["client_certificates", "environment", "credential_files", "routing"]}' >driver-browser.json

@@ -33,7 +33,8 @@ const DEFAULT_ENDPOINT = "127.0.0.1:7101";
 /** Makes a client. Connections are opened on first use. */
 export function connect(options: ConnectOptions = {}): Client {
   const transports = transportsOf(options);
-  return clientOver(transports, options, new Router(new RouteTable(transports, isEndpointsOnly(options))));
+  const routes = new RouteTable(transports, isEndpointsOnly(options), settingsOf(options).log);
+  return clientOver(transports, options, new Router(routes));
 }
 
 export function clientOver(transports: readonly Transport[], options: ClientOptions, router?: KeyRouter): Client {

@@ -12,7 +12,7 @@ import type { Routes } from "../src/gen/troupe/kv/v1/kv_pb.js";
 import { transportsOf } from "../src/grpc.js";
 import { RouteTable } from "../src/routing/route-table.js";
 import type { RoutedNode } from "../src/routing/routed-node.js";
-import { slotOf } from "../src/routing/slot.js";
+import { loadSlotOf } from "../src/routing/slot.js";
 import { bytes } from "../src/values.js";
 import { until } from "./fake-socket.js";
 import { failure, idInUse, ledBy, open, SessionNode } from "./session-node.js";
@@ -51,14 +51,16 @@ async function startBlackHole(t: TestContext): Promise<string> {
 }
 
 /** Runs a program that never closes its `client`, and gives its output once it has exited by itself. */
-async function outputOf(endpoint: string, program: string): Promise<string> {
+async function outputOf(endpoint: string, program: string, ...flags: string[]): Promise<string> {
   const sdk = new URL("../src/index.js", import.meta.url).href;
   const source = `const client = (await import("${sdk}")).connect({ endpoints: "${endpoint}" }); ${program}`;
   const run = promisify(execFile);
-  return (await run(process.execPath, ["--input-type=module", "--eval", source], { timeout: 30_000 })).stdout;
+  const args = [...flags, "--input-type=module", "--eval", source];
+  return (await run(process.execPath, args, { timeout: 30_000 })).stdout;
 }
 
-test("slots are those of the nodes", () => {
+test("slots are those of the nodes", async () => {
+  const slotOf = await loadSlotOf();
   const slot = (key: string) => slotOf(bytes("key", key));
   const letters = "abcdefghijklmnopqrstuvwxyz".repeat(200);
   // XXH3 changes its method between most of these lengths.
@@ -71,12 +73,13 @@ test("slots are those of the nodes", () => {
   for (const key of ["{}{a}", "{a", "a}b{"]) assert.ok(![slot("a"), slot("")].includes(slot(key)), key);
 });
 
-test("newer routes win", (t) => {
+test("newer routes win", async (t) => {
   // The table dials nothing by itself.
   const [a, b, other] = ["a.invalid:1", "b.invalid:1", "other.invalid:1"];
   const transports = transportsOf({ endpoints: [a, b], inOrder: true });
-  const table = new RouteTable(transports, false);
+  const table = new RouteTable(transports, false, (message) => assert.fail(message));
   t.after(() => table.close());
+  await loadSlotOf();
   const [fromA, fromB] = transports.map((transport) => table.endpoint(transport)) as [RoutedNode, RoutedNode];
   const expect = (sender: RoutedNode, routes: Routes, address: string) => {
     table.update(sender, routes);
@@ -94,6 +97,14 @@ test("newer routes win", (t) => {
   const closed = t.mock.method(expect(fromA, ledBy(3, 0n, a, b, other), other), "close");
   expect(fromA, ledBy(1, 0n, a, b), a);
   assert.equal(closed.mock.callCount(), 1);
+});
+
+test("without WebAssembly, key calls use the endpoints, and the log says why", async (t) => {
+  const { endpoint } = await startNodes(t);
+  const program = `console.error = console.log;
+    for (let i = 0; i < 20; i++) console.log(await client.kv.set("k", "v"));`;
+  const output = await outputOf(endpoint.address, program, "--jitless");
+  assert.match(output, /^troupe: key calls use the endpoints, because routing needs WebAssembly: .*\n(1n\n){20}$/);
 });
 
 test("a leader's refusal is not repeated at the endpoints", async (t) => {

@@ -1,8 +1,9 @@
+import { messageOf } from "../errors.js";
 import type { Routes, Routes_Identity } from "../gen/troupe/kv/v1/kv_pb.js";
 import type { GrpcTransport } from "../grpc-transport.js";
 import type { Transport } from "../transport.js";
 import { RoutedNode } from "./routed-node.js";
-import { slotOf } from "./slot.js";
+import { loadSlotOf, type SlotOf } from "./slot.js";
 
 const MAX_DISCOVERED_NODES = 256;
 
@@ -20,12 +21,19 @@ export class RouteTable {
   private discovered = new Map<string, RoutedNode>();
   /** Sorted by slot. */
   private shards: ShardRoute[] = [];
+  /** No key has a known leader until this is loaded, so calls use the endpoints. */
+  private slotOf?: SlotOf;
 
   constructor(
     endpoints: readonly GrpcTransport[],
     private readonly endpointsOnly: boolean,
+    log: (message: string) => void,
   ) {
     this.endpoints = new Map(endpoints.map((transport) => [transport, this.newNode(transport)]));
+    loadSlotOf().then(
+      (slotOf) => (this.slotOf = slotOf),
+      (error: unknown) => log(`key calls use the endpoints, because routing needs WebAssembly: ${messageOf(error)}`),
+    );
   }
 
   endpoint(transport: Transport): RoutedNode {
@@ -33,7 +41,8 @@ export class RouteTable {
   }
 
   leaderOf(key: Uint8Array): RoutedNode | undefined {
-    const slot = slotOf(key);
+    if (!this.slotOf) return undefined;
+    const slot = this.slotOf(key);
     let [low, high] = [0, this.shards.length];
     while (low < high) {
       const middle = (low + high) >> 1;

@@ -164,7 +164,8 @@ export class DurableTopic {
       const traceparent = this.caller.traceparentOf(options);
       return this.appender.append(this.name, request.messages, { signal, timeoutMs, traceparent });
     }
-    return (await this.caller.call(rpc.appendOnce, { ...request, idempotencyKey }, options, { kind: "write" })).sequence;
+    const keyed = { ...request, idempotencyKey };
+    return (await this.caller.call(rpc.appendOnce, keyed, options, { kind: "write" })).sequence;
   }
 
   /** Reads a page of messages, and waits up to `waitMs` if there are none. It moves no cursor. */

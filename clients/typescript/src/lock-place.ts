@@ -38,7 +38,7 @@ function lockIdOf(name: Uint8Array): string {
   return letters.includes("{") ? letters : `{${letters}}`;
 }
 
-/** A lease of the caller's. It outlives the lock, so an entry that stayed in the queue would block the lock for good. */
+/** The caller's own lease outlives the lock, so an entry that stayed in the queue would block the lock for good. */
 export function sharedPlace(caller: Caller, lease: Lease, name: Uint8Array): Place {
   const lock = lockIdOf(name);
   const orphans = orphansByLease.get(lease) ?? new Set<Orphan>();

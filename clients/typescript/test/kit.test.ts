@@ -5,7 +5,7 @@ import { setTimeout } from "node:timers/promises";
 
 import { type ActorContext, actorName, type AskOptions, durableActor, type DurableContext } from "../src/api.js";
 import { type HookContext, type Outcome, RetryLaterError, type Schedule, TroupeError } from "../src/api.js";
-import { type Code, DoNotRetryError, type DurableContext, virtualActor } from "../src/api.js";
+import { type Code, DoNotRetryError, virtualActor } from "../src/api.js";
 import { startInProcess, startWithNode, type TestKit } from "../src/testing/index.js";
 
 interface State {

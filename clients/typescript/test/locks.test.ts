@@ -79,7 +79,7 @@ test("a release under a shared lease is repeated until it succeeds", async (t) =
   const lock = await client.lock("job", { lease });
   answers.Release = () => ({ status: { code: 13 } });
   await assert.rejects(lock.release());
-  await pass(500);
+  await pass(1000);
   assert.deepEqual([lock.signal.aborted, calls], [true, ["Grant", "Acquire", "Release", "Release"]]);
   delete answers.Release;
   await pass(2000);
@@ -107,11 +107,11 @@ test("a waiter gives up the entry that another user of the lease has failed to r
   const { client, calls, answers } = start(t);
   const lease = await client.grantLease(TTL_MS);
   const first = await client.lock("job", { lease });
-  let refused: Promise<void> | undefined;
+  let refused: Promise<unknown> | undefined;
   answers.Acquire = () => ({ message: foreign, status: {} });
   answers.Release = () => ({ status: { code: 7 } });
   answers.Observe = () => {
-    refused ??= assert.rejects(first.release()).then(() => void delete answers.Release);
+    refused ??= assert.rejects(first.release()).then(() => delete answers.Release);
     const released = calls.filter((name) => name === "Release").length === 2;
     if (released) delete answers.Acquire;
     return { message: released ? {} : { holder: foreign.holder }, status: {} };

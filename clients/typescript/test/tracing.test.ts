@@ -91,10 +91,10 @@ test("handlers see the trace of their message, task or turn, and their calls inh
   await view.host([virtualActor({ name: "a", state: () => 0, methods: { handle } })]);
   const turns = [{ method: "handle", traceparent: trace(3), tracestate: "a=3" }, { method: "handle" }];
   for (const [id, message] of [
-    [2, { messages: [{ traceparent: trace(1), tracestate: "a=1" }] }],
-    [2, { messages: [{}] }],
-    [3, { tasks: [{ traceparent: trace(2), tracestate: "a=2" }] }],
-    [4, { invocations: [{ actor: "a:1", turns }] }],
+    [1, { messages: [{ traceparent: trace(1), tracestate: "a=1" }] }],
+    [1, { messages: [{}] }],
+    [2, { tasks: [{ traceparent: trace(2), tracestate: "a=2" }] }],
+    [3, { invocations: [{ actor: "a:1", turns }] }],
   ] as const) {
     socket().reply({ id, message });
     await settle();

@@ -1,5 +1,8 @@
 #include "support/text.h"
 
+#include <unistr.h>
+#include <uniwidth.h>
+
 #include <algorithm>
 #include <iterator>
 
@@ -19,39 +22,16 @@ struct Rune {
 
 // The character that `bytes`, which is not empty, begins with. Overlong forms and surrogates are no characters.
 Rune FirstRune(std::string_view bytes) {
-  const auto byte = [&](size_t i) { return static_cast<unsigned char>(bytes[i]); };
-  const unsigned char lead = byte(0);
-  if (lead < 0x80) return {lead, 1};
-  const size_t size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-  if (lead < 0xc2 || lead > 0xf4 || bytes.size() < size) return {};
-  char32_t code = lead & (0x7f >> size);
-  for (size_t i = 1; i < size; ++i) {
-    if ((byte(i) & 0xc0) != 0x80) return {};
-    code = (code << 6) | (byte(i) & 0x3f);
-  }
-  const char32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
-  if (code < smallest[size] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff)) return {};
-  return {code, size};
-}
-
-struct Range {
-  char32_t first, last;
-};
-
-template <size_t kSize>
-bool IsIn(char32_t code, const Range (&ranges)[kSize]) {
-  return std::any_of(std::begin(ranges), std::end(ranges),
-                     [code](const Range& range) { return range.first <= code && code <= range.last; });
+  ucs4_t code = 0;
+  const int size = u8_mbtoucr(&code, reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
+  return size > 0 ? Rune{code, static_cast<size_t>(size)} : Rune{};
 }
 
 // Control characters, and those that turn the direction of the text around them.
-constexpr Range kUnprintable[] = {{0, 0x1f}, {0x7f, 0x9f}, {0x2028, 0x202e}, {0x2066, 0x2069}, {0xfff9, 0xfffb}};
-constexpr Range kNoColumn[] = {{0x300, 0x36f},   {0x483, 0x489},   {0x591, 0x5bd},   {0x610, 0x61a},
-                               {0x64b, 0x65f},   {0x900, 0x902},   {0x1ab0, 0x1aff}, {0x1dc0, 0x1dff},
-                               {0x200b, 0x200f}, {0x20d0, 0x20ff}, {0xfe00, 0xfe0f}, {0xfe20, 0xfe2f}};
-constexpr Range kTwoColumns[] = {{0x1100, 0x115f},   {0x2e80, 0xa4cf},   {0xac00, 0xd7a3},  {0xf900, 0xfaff},
-                                 {0xfe30, 0xfe6f},   {0xff00, 0xff60},   {0xffe0, 0xffe6},  {0x1f300, 0x1f64f},
-                                 {0x1f680, 0x1f6ff}, {0x1f900, 0x1f9ff}, {0x20000, 0x3fffd}};
+bool IsUnprintable(char32_t code) {
+  return code <= 0x1f || (code >= 0x7f && code <= 0x9f) || (code >= 0x2028 && code <= 0x202e) ||
+         (code >= 0x2066 && code <= 0x2069) || (code >= 0xfff9 && code <= 0xfffb);
+}
 
 void AppendEscaped(std::string_view bytes, std::string_view also_escaped, std::string& text) {
   while (!bytes.empty()) {
@@ -63,7 +43,7 @@ void AppendEscaped(std::string_view bytes, std::string_view also_escaped, std::s
       text += "\\t";
     } else if (bytes[0] == '\r') {
       text += "\\r";
-    } else if (rune.size == 0 || IsIn(rune.code, kUnprintable)) {
+    } else if (rune.size == 0 || IsUnprintable(rune.code)) {
       for (const char c : bytes.substr(0, size)) absl::StrAppendFormat(&text, "\\x%02x", static_cast<unsigned char>(c));
     } else {
       if (also_escaped.find(bytes[0]) != std::string_view::npos) text += '\\';
@@ -82,9 +62,7 @@ std::string Escaped(std::string_view bytes) {
 }
 
 std::string Quoted(std::string_view bytes, size_t max_bytes) {
-  std::string_view shown = bytes.substr(0, max_bytes);
-  // The cut must not go through the middle of a character.
-  while (shown.size() < bytes.size() && !shown.empty() && (bytes[shown.size()] & 0xc0) == 0x80) shown.remove_suffix(1);
+  const std::string_view shown = Utf8Prefix(bytes, max_bytes);
   std::string text = "\"";
   AppendEscaped(shown, "\\\"", text);
   text += '"';
@@ -106,7 +84,7 @@ std::string HarmlessJson(const std::string& json) {
     const size_t size = std::max<size_t>(rune.size, 1);
     if (rune.code == '\n' || rune.code == '\r' || rune.code == '\t') {
       text += ' ';
-    } else if (rune.size != 0 && IsIn(rune.code, kUnprintable)) {
+    } else if (rune.size != 0 && IsUnprintable(rune.code)) {
       absl::StrAppendFormat(&text, "\\u%04x", static_cast<uint32_t>(rune.code));
     } else {
       text += rest.substr(0, size);
@@ -124,13 +102,7 @@ std::string AsWord(std::string_view bytes) {
 }
 
 size_t DisplayWidth(std::string_view text) {
-  size_t width = 0;
-  while (!text.empty()) {
-    const Rune rune = FirstRune(text);
-    width += IsIn(rune.code, kNoColumn) ? 0 : IsIn(rune.code, kTwoColumns) ? 2 : 1;
-    text.remove_prefix(std::max<size_t>(rune.size, 1));
-  }
-  return width;
+  return static_cast<size_t>(u8_width(reinterpret_cast<const uint8_t*>(text.data()), text.size(), "UTF-8"));
 }
 
 std::string Grouped(uint64_t number) {
@@ -200,7 +172,7 @@ std::string JsonString(std::string_view utf8) {
       json += "\\n";
     } else if (rune.code == '\t') {
       json += "\\t";
-    } else if (IsIn(rune.code, kUnprintable)) {
+    } else if (IsUnprintable(rune.code)) {
       absl::StrAppendFormat(&json, "\\u%04x", static_cast<uint32_t>(rune.code));
     } else {
       json += utf8.substr(0, size);

@@ -2,6 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+
 namespace troupe {
 namespace {
 
@@ -62,6 +67,32 @@ TEST(TextTest, WidthCountsColumns) {
   EXPECT_EQ(DisplayWidth("e\xcc\x81"), 1);  // a combining accent
   EXPECT_EQ(DisplayWidth("日本"), 4);
   EXPECT_EQ(DisplayWidth("👍"), 2);
+  EXPECT_EQ(DisplayWidth("✅⭐🟢"), 6);
+  EXPECT_EQ(DisplayWidth("ที่นี่"), 2);                  // two Thai letters, each with a vowel and a tone mark above it
+  EXPECT_EQ(DisplayWidth("\u1112\u1161\u11ab"), 2);  // one Hangul syllable, decomposed as macOS stores it
+  EXPECT_EQ(DisplayWidth("か\u3099"), 2);
+  EXPECT_EQ(DisplayWidth("ｶＡ"), 3);
+  EXPECT_EQ(DisplayWidth(""), 0);
+}
+
+TEST(TextTest, NoControlCharacterReachesATerminal) {
+  std::vector<std::string> controls = {"\x7f", "\x9b", "\u2028", "\u2029", "\ufff9", "\ufffb"};
+  for (int code = 0; code < 0x20; ++code) {
+    controls.emplace_back(1, static_cast<char>(code));
+    controls.push_back({'\xc2', static_cast<char>(0x80 + code)});
+  }
+  // These embed, override or isolate the direction of text.
+  for (const char last : "\xaa\xab\xac\xad\xae"s) controls.push_back("\xe2\x80"s + last);
+  for (const char last : "\xa6\xa7\xa8\xa9"s) controls.push_back("\xe2\x81"s + last);
+  for (const std::string& control : controls) {
+    // The start of a longer character must not hide the control character that follows it.
+    for (const std::string& bytes : {control, "\xe2" + control + "x", "\xf0\x9f" + control}) {
+      for (const std::string& text :
+           {Escaped(bytes), Quoted(bytes), Harmless(bytes), HarmlessJson(bytes), JsonString(bytes)}) {
+        EXPECT_TRUE(std::ranges::all_of(text, absl::ascii_isprint)) << absl::CHexEscape(text);
+      }
+    }
+  }
 }
 
 TEST(TextTest, NumbersReadWell) {

@@ -40,5 +40,19 @@ TEST(Utf8Test, ChecksEveryPositionInAsciiText) {
   }
 }
 
+TEST(Utf8Test, APrefixEndsBetweenCharacters) {
+  const char* const prefixes[] = {"", "", "é", "é", "é", "é€", "é€", "é€", "é€", "é€😀", "é€😀a", "é€😀a"};
+  for (size_t max_bytes = 0; max_bytes < std::size(prefixes); ++max_bytes) {
+    EXPECT_EQ(Utf8Prefix("é€😀a", max_bytes), prefixes[max_bytes]);
+  }
+  EXPECT_EQ(Utf8Prefix("\x80\x80\x80\x80\x80", 4), "\x80\x80\x80\x80");
+}
+
+TEST(Utf8Test, LengthCountsCodePoints) {
+  EXPECT_EQ(Utf8Length(""), 0);
+  EXPECT_EQ(Utf8Length("aé€😀"), 4);
+  EXPECT_EQ(Utf8Length(std::string("a\0\xff", 3)), 3);
+}
+
 }  // namespace
 }  // namespace troupe

@@ -112,11 +112,11 @@ class IssuePlan {
     const auto certificate = directory_.Read(name + ".crt");
     if (!certificate.ok()) return certificate.status();
     if (certificate->has_value()) {
-      std::vector<pem::Certificate> chain = pem::ParseCertificates(**certificate);
-      if (chain.empty()) {
-        return Refusal(directory_.PathOf(name + ".crt"), " holds no certificate in PEM format; move it away");
+      absl::StatusOr<std::vector<pem::Certificate>> chain = pem::ParseCertificates(**certificate);
+      if (!chain.ok()) {
+        return Refusal(directory_.PathOf(name + ".crt"), " ", chain.status().message(), "; move it away");
       }
-      pair.certificate = std::move(chain.front());
+      pair.certificate = std::move(chain->front());
     }
     return pair;
   }

@@ -40,18 +40,20 @@ absl::StatusOr<std::string> LoadToken(const ClientOptions& options) {
   return absl::InvalidArgumentError(absl::StrCat("cannot read the token file: ", text.status().message()));
 }
 
+absl::Status CertificateFileError(const char* what, const std::string& path, const absl::Status& cause) {
+  return absl::InvalidArgumentError(
+      absl::StrCat("the ", what, " file ", path, " ", cause.message(), "; ", pem::kCertificateRemedy));
+}
+
 absl::Status CheckIdentity(const ClientOptions& options, const TlsFiles& files) {
-  const std::vector<pem::Certificate> chain = pem::ParseCertificates(files.certificate);
-  if (chain.empty()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the client certificate file ", options.tls_cert, " ", pem::WhyNoCertificates(files.certificate)));
-  }
+  const absl::StatusOr<std::vector<pem::Certificate>> chain = pem::ParseCertificates(files.certificate);
+  if (!chain.ok()) return CertificateFileError("client certificate", options.tls_cert, chain.status());
   const pem::Key key = pem::ParseKey(files.key);
   if (key == nullptr) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the key file ", options.tls_key, " holds no unencrypted private key in PEM format"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the key file ", options.tls_key, " holds no unencrypted private key in PEM format; ", pem::kKeyRemedy));
   }
-  if (X509_check_private_key(chain.front().get(), key.get()) == 1) return absl::OkStatus();
+  if (X509_check_private_key(chain->front().get(), key.get()) == 1) return absl::OkStatus();
   ERR_clear_error();
   return absl::InvalidArgumentError(
       absl::StrCat("the key in ", options.tls_key, " does not belong to the certificate in ", options.tls_cert));
@@ -131,9 +133,9 @@ absl::StatusOr<TlsFiles> LoadTlsFiles(const ClientOptions& options) {
     }
     *text = *std::move(content);
   }
-  if (!options.tls_ca.empty() && pem::ParseCertificates(files.ca).empty()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the CA file ", options.tls_ca, " ", pem::WhyNoCertificates(files.ca)));
+  if (!options.tls_ca.empty()) {
+    const absl::Status valid = pem::ParseCertificates(files.ca).status();
+    if (!valid.ok()) return CertificateFileError("CA", options.tls_ca, valid);
   }
   if (!options.tls_cert.empty()) {
     if (absl::Status identity = CheckIdentity(options, files); !identity.ok()) return identity;

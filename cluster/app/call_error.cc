@@ -48,9 +48,7 @@ std::string BoundedText(absl::string_view text) {
   std::string bounded(text);
   if (!IsUtf8(bounded)) bounded = absl::CEscape(bounded);
   if (bounded.size() <= kMaxCallErrorBytes) return bounded;
-  bounded.resize(kMaxCallErrorBytes);
-  while (!IsUtf8(bounded)) bounded.pop_back();
-  return bounded + "...";
+  return std::string(Utf8Prefix(bounded, kMaxCallErrorBytes)) + "...";
 }
 
 }  // namespace

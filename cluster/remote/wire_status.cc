@@ -15,12 +15,7 @@ constexpr char kAnswerLost[] = "troupe/answer-lost";
 }  // namespace
 
 std::string ToWireText(absl::string_view text) {
-  if (text.size() > kMaxErrorText) {
-    size_t length = kMaxErrorText;
-    while (length > 0 && (static_cast<unsigned char>(text[length]) & 0xC0) == 0x80) --length;
-    text = text.substr(0, length);
-  }
-  std::string copy(text);
+  std::string copy(Utf8Prefix({text.data(), text.size()}, kMaxErrorText));
   return IsUtf8(copy) ? copy : absl::CEscape(copy).substr(0, kMaxErrorText);
 }
 

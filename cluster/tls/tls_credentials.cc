@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <array>
-#include <optional>
 #include <utility>
 #include <vector>
 
@@ -18,7 +17,7 @@
 #include "cluster/tls/tls_context.h"
 #include "support/file.h"
 #include "support/openssl.h"
-#include "support/pem_text.h"
+#include "support/pem.h"
 
 namespace troupe {
 namespace {
@@ -73,20 +72,12 @@ bool EndsInPartialMarker(const std::string& pem) {
   return !line.empty() && absl::StartsWith("-----BEGIN CERTIFICATE-----", line);
 }
 
-absl::StatusOr<Certificates> ParseCertificates(const PemFile& file, const std::string& pem) {
-  if (const std::optional<PemFault> fault = FindPemFault(pem)) return file.Error(fault->problem, fault->remedy);
-  ERR_clear_error();
-  const OpenSslPtr<BIO> input = ReadingBio(pem);
+absl::StatusOr<Certificates> ParseCertificates(const PemFile& file, const std::string& text) {
+  absl::StatusOr<std::vector<pem::Certificate>> parsed = pem::ParseCertificates(text);
+  if (!parsed.ok()) return file.Error(std::string(parsed.status().message()), pem::kCertificateRemedy);
+  if (EndsInPartialMarker(text)) return file.Error("has a damaged or incomplete certificate", "write the file again");
   Certificates certificates(sk_X509_new_null());
-  while (X509* next = PEM_read_bio_X509_AUX(input.get(), nullptr, NoPassword, nullptr)) {
-    CHECK_GT(sk_X509_push(certificates.get(), next), 0);
-  }
-  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE || EndsInPartialMarker(pem)) {
-    return file.Error("has a damaged or incomplete certificate", "write the file again");
-  }
-  if (sk_X509_num(certificates.get()) == 0) {
-    return file.Error("has no PEM certificate", "give a file with the line -----BEGIN CERTIFICATE-----");
-  }
+  for (pem::Certificate& each : *parsed) CHECK_GT(sk_X509_push(certificates.get(), each.release()), 0);
   return certificates;
 }
 
@@ -95,7 +86,7 @@ absl::StatusOr<OpenSslPtr<EVP_PKEY>> ParseKey(const PemFile& file, const std::st
   OpenSslPtr<EVP_PKEY> key(PEM_read_bio_PrivateKey(ReadingBio(pem).get(), nullptr, NoPassword, &encrypted));
   if (key != nullptr) return key;
   if (encrypted) return file.Error("is encrypted", "decrypt it with: openssl pkey -in ENCRYPTED -out PLAIN");
-  return file.Error("has no complete PEM private key", "give the certificate's key in PKCS#8, PKCS#1 or SEC1 format");
+  return file.Error("has no complete PEM private key", pem::kKeyRemedy);
 }
 
 // OpenSSL loads keys for which TLS 1.3 has no signature scheme (RFC 8446, 4.2.3), and then fails every handshake.

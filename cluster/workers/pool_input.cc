@@ -64,9 +64,7 @@ api::TaskResult BoundedResult(api::TaskResult result) {
   // absl::Status maps an invalid code to UNKNOWN.
   result.set_code(static_cast<int>(absl::Status(static_cast<absl::StatusCode>(result.code()), "").code()));
   if (result.error().size() > kMaxTaskErrorBytes) {
-    std::string excerpt = result.error().substr(0, kMaxTaskErrorBytes);
-    while (!IsUtf8(excerpt)) excerpt.pop_back();
-    result.set_error(excerpt + "...");
+    result.set_error(std::string(Utf8Prefix(result.error(), kMaxTaskErrorBytes)) + "...");
   }
   return result;
 }

@@ -82,10 +82,9 @@ bool IsAuthName(std::string_view name) {
 }
 
 bool IsUserName(std::string_view name) {
-  constexpr int kMaxCharacters = 64;  // as in RFC 5280
-  const auto begins_character = [](char c) { return (c & 0xc0) != 0x80; };
-  return !name.empty() && std::ranges::count_if(name, begins_character) <= kMaxCharacters && Harmless(name) == name &&
-         !name.starts_with('-') && !name.starts_with(' ') && !name.ends_with(' ');
+  constexpr size_t kMaxCharacters = 64;  // as in RFC 5280
+  return !name.empty() && Utf8Length(name) <= kMaxCharacters && Harmless(name) == name && !name.starts_with('-') &&
+         !name.starts_with(' ') && !name.ends_with(' ');
 }
 
 std::string UserArgument(const std::string& name) {

@@ -1,13 +1,12 @@
 #include "server/config/config_file.h"
 
 #include <algorithm>
-#include <bit>
-#include <cstdint>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "server/config/config_limits.h"
+#include "support/encoding.h"
 #include "support/text.h"
 
 #define TOML_EXCEPTIONS 0
@@ -51,8 +50,11 @@ absl::StatusOr<std::string> ValueOf(std::string_view key, const toml::node& node
 }
 
 absl::Status CheckBeforeParsing(const std::string& file, std::string_view text) {
-  if (text.find('\0') != std::string_view::npos) {
-    return Invalid(file, ": contains NUL bytes, so it is UTF-16 or not text; save it as UTF-8");
+  size_t number = 0;
+  for (const absl::string_view line : absl::StrSplit(Absl(text), '\n')) {
+    ++number;
+    const absl::Status encoding = CheckEncoding({line.data(), line.size()});
+    if (!encoding.ok()) return Invalid(file, ":", number, ": ", encoding.message());
   }
   if (text.find('\r') != std::string_view::npos && text.find('\n') == std::string_view::npos) {
     return Invalid(file, ": has CR line endings; save it with LF or CRLF");
@@ -62,13 +64,6 @@ absl::Status CheckBeforeParsing(const std::string& file, std::string_view text) 
                    ", and all settings are top-level keys");
   }
   return absl::OkStatus();
-}
-
-// `character` is one valid UTF-8 sequence.
-uint32_t CodePoint(std::string_view character) {
-  uint32_t code = static_cast<unsigned char>(character.front()) & (0xffU >> character.size());
-  for (const char byte : character.substr(1)) code = (code << 6) | (byte & 0x3f);
-  return code;
 }
 
 }  // namespace
@@ -96,17 +91,7 @@ absl::StatusOr<std::vector<ConfigEntry>> ParseConfigFile(std::string_view path, 
   return entries;
 }
 
-std::string QuoteToml(std::string_view text) {
-  if (!IsUtf8(text)) return Quoted(text);
-  std::string quoted = "\"";
-  while (!text.empty()) {
-    const int length = std::max(1, std::countl_one(static_cast<unsigned char>(text.front())));
-    const std::string character(text.substr(0, length));
-    text.remove_prefix(length);
-    if (character == "\"" || character == "\\") quoted += '\\';
-    quoted += Harmless(character) == character ? character : absl::StrFormat("\\u%04x", CodePoint(character));
-  }
-  return quoted + '"';
-}
+// JsonString writes only escapes that TOML has too.
+std::string QuoteToml(std::string_view text) { return IsUtf8(text) ? JsonString(text) : Quoted(text); }
 
 }  // namespace troupe

@@ -64,9 +64,9 @@ absl::StatusOr<OtlpFiles> LoadOtlpFiles(const OtlpSettings& settings) {
   if (!settings.ca_file.empty()) {
     absl::StatusOr<std::string> ca = ReadOtlpFile("--otlp-ca", settings.ca_file);
     if (!ca.ok()) return ca.status();
-    if (pem::ParseCertificates(*ca).empty()) {
+    if (const absl::Status valid = pem::ParseCertificates(*ca).status(); !valid.ok()) {
       return absl::InvalidArgumentError(
-          absl::StrCat("--otlp-ca: ", Quoted(settings.ca_file), " ", pem::WhyNoCertificates(*ca)));
+          absl::StrCat("--otlp-ca: ", Quoted(settings.ca_file), " ", valid.message(), "; ", pem::kCertificateRemedy));
     }
     files.ca = *std::move(ca);
   }

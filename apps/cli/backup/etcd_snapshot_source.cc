@@ -3,12 +3,10 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
-#include "support/encoding.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -42,9 +40,6 @@ absl::Status EtcdSnapshotSource::Open(std::istream& in) {
   const std::string& name = call_.invocation.arguments[0].text;
   file_ = NamesRegularFile(name) ? LocalFile::Open(name, O_RDONLY) : CopyToTmpdir(in);
   if (!file_.ok()) return WithDamageRemedy(file_.status());
-  // JSON in UTF-16 may begin with a zero too.
-  const std::string start = Read(0, std::min<uint64_t>(file_->size(), 4)).value_or("");
-  if (absl::Status encoding = CheckEncoding(start); !encoding.ok()) return encoding;
 
   reader_ = etcd::SnapshotReader::Open({file_->size(), std::bind_front(&EtcdSnapshotSource::Read, this)});
   opening_.reset();
@@ -80,7 +75,6 @@ absl::StatusOr<LocalFile> EtcdSnapshotSource::CopyToTmpdir(std::istream& in) {
   const auto read_piece = [&] { piece.resize(static_cast<size_t>(in.read(piece.data(), std::ssize(piece)).gcount())); };
   // A stream may have no end, so its header is checked first, and bounds what is copied.
   read_piece();
-  if (absl::Status encoding = CheckEncoding(piece.substr(0, 4)); !encoding.ok()) return encoding;
   const absl::StatusOr<uint64_t> declared = etcd::bolt::DeclaredBytes(piece);
   if (!declared.ok()) return declared.status();
 

@@ -43,9 +43,7 @@ bool IsMetadata(std::string_view name) { return name == "version" || name == "sh
 absl::Status WithRemedy(const absl::Status& error, std::string_view line) {
   const absl::string_view text = absl::StripAsciiWhitespace(Absl(line));
   const char* remedy = "";
-  if (!IsUtf8(line)) {
-    remedy = "; convert the file to UTF-8, or use key_base64 and value_base64";
-  } else if (absl::StartsWith(text, "[")) {
+  if (absl::StartsWith(text, "[")) {
     remedy = "; import reads one object per line: convert the file with jq -c '.[]'";
   } else if (text == "{" || absl::StrContains(text, "}\r") || absl::StrContains(text, "}{")) {
     remedy = "; import reads one object per line: convert the file with jq -c .";

@@ -57,7 +57,7 @@ TEST(ImportRecordTest, ErrorsNameTheCauseBriefly) {
       {R"({"key":"k","value":"C:\Data"})", "at byte 24: invalid escape"},
       {R"({"key":"k","value":"\ud83d"})", "surrogate"},
       {R"({"key":"k","value":")" + std::string(100'000, 'v'), "missing closing quote"},
-      {With("\"x\":\"\xe9\""), "convert the file to UTF-8"},
+      {With("\"x\":\"\xe9\""), "UTF-8"},
       {With("\"x\":\"\t\""), "must be escaped"},
       {With("\"x\":" + std::string(1000, '9')), "the number is too large"},
       {With(""), "unexpected '}'"},

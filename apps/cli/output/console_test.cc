@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <sstream>
 
 namespace troupe {
 namespace {
@@ -23,6 +24,23 @@ TEST(ColorTest, FollowsTheEnvironmentThenTheTerminal) {
   EXPECT_FALSE(by_default({{"NO_COLOR", "1"}, {"FORCE_COLOR", "1"}}, true));
   EXPECT_TRUE(by_default({{"NO_COLOR", ""}}, true));
   EXPECT_TRUE(by_default({{"FORCE_COLOR", "1"}}, false));
+}
+
+TEST(TableTest, KeysOfAnyScriptLineUp) {
+  std::ostringstream out, err;
+  Console console{.out = out, .err = err};
+  const Settings settings;
+  Printer print(console, settings, "");
+  Table table({{"KEY"}, {"VALUE"}});
+  for (const char* key : {"abcd", "✅", "ที่นี่", "日本", "e\u0301"}) table.Add({key, "v"});
+  table.Print(print);
+  EXPECT_EQ(out.str(),
+            "KEY   VALUE\n"
+            "abcd  v\n"
+            "✅    v\n"
+            "ที่นี่    v\n"
+            "日本  v\n"
+            "e\u0301     v\n");
 }
 
 }  // namespace

@@ -56,7 +56,7 @@ TEST(CredentialsTest, ErrorsNameTheCauseAndNoSecret) {
   EXPECT_THAT(ErrorOf({.token_file = FileWith(std::string(100'000, 'a'))}), says("too long"));
   EXPECT_THAT(ErrorOf({.token = "hunter2\xc3\xa9"}), says("printable ASCII"));
   EXPECT_THAT(ErrorOf({.tls_cert = "a"}), says("--tls-cert and --tls-key go together"));
-  EXPECT_THAT(ErrorOf({.tls_ca = FileWith("hunter2")}), says("holds no valid certificate"));
+  EXPECT_THAT(ErrorOf({.tls_ca = FileWith("hunter2")}), says("has no PEM certificate"));
   EXPECT_THAT(ErrorOf({.tls_ca = "-----BEGIN hunter2"}), says("not its content"));
   EXPECT_THAT(ErrorOf({.tls_ca = testing::TempDir()}), says("not a regular file"));
   for (const Statement& words : {Statement{{"--token"}, {"hunter2"}, {"status"}}, Statement{{"--token=hunter2"}}}) {

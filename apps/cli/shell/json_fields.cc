@@ -173,7 +173,8 @@ class LimitedInputBuffer final : public std::streambuf {
     in_.read(chunk_.data(), std::ssize(chunk_));
     const auto count = static_cast<size_t>(in_.gcount());
     if (in_.bad()) status_ = absl::InvalidArgumentError(absl::StrCat("cannot read the input: ", std::strerror(errno)));
-    if (size_ == 0) status_.Update(CheckEncoding({chunk_.data(), count}));
+    // The first bytes show UTF-16 and compression. The parser names the position of a later fault.
+    if (size_ == 0) status_.Update(CheckEncoding(Utf8Prefix({chunk_.data(), count}, 16)));
     size_ += count;
     at_end_ = count == 0;
     if (at_end_ || !status_.ok()) return traits_type::eof();

@@ -17,6 +17,7 @@
 
 #include "apps/cli/shell/key_reader.h"
 #include "apps/cli/shell/line_editor.h"
+#include "support/utf8.h"
 
 namespace troupe {
 namespace {
@@ -35,11 +36,7 @@ std::string CommonBeginning(const std::vector<std::string>& words) {
     const auto differs = std::mismatch(common.begin(), common.end(), word.begin(), word.end());
     common.erase(differs.first, common.end());
   }
-  // The cut must not go through the middle of a character.
-  while (!common.empty() && common.size() < words[0].size() && (words[0][common.size()] & 0xc0) == 0x80) {
-    common.pop_back();
-  }
-  return common;
+  return std::string(Utf8Prefix(words[0], common.size()));
 }
 
 class LibeditEditor final : public LineEditor {
@@ -229,8 +226,7 @@ class LibeditEditor final : public LineEditor {
     const size_t common = word.substr(0, typed.size()) == typed ? typed.size() : 0;
     typed.remove_prefix(common);
     // libedit counts in characters here, not in bytes.
-    const auto begins_one = [](char c) { return (c & 0xc0) != 0x80; };
-    el_deletestr(editor_, static_cast<int>(std::count_if(typed.begin(), typed.end(), begins_one)));
+    el_deletestr(editor_, static_cast<int>(Utf8Length(typed)));
     el_insertstr(editor_, std::string(word.substr(common)).c_str());
   }
 

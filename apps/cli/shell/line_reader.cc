@@ -19,7 +19,7 @@ constexpr size_t kChunkBytes = 8 << 10;
 bool LineReader::Next(std::string& line) {
   while (status_.ok()) {
     if (begin_ == buffer_.size() && !Fill() && status_.ok()) return false;
-    if (++line_number_ == 1) DetectFormat();
+    if (++line_number_ == 1) DetectLineEnding();
     if (line_number_ < first_line_) {
       DiscardLine();
       continue;
@@ -29,6 +29,7 @@ bool LineReader::Next(std::string& line) {
       status_.Update(absl::InvalidArgumentError(
           absl::StrCat("the line is too long; the limit is ", Grouped(max_line_bytes_), " bytes")));
     }
+    status_.Update(CheckEncoding(buffered().substr(0, length)));
     if (!status_.ok()) return false;
     line.assign(buffer_, begin_, length);
     DiscardLine();
@@ -61,9 +62,8 @@ size_t LineReader::BufferLine() {
   return searched;
 }
 
-void LineReader::DetectFormat() {
+void LineReader::DetectLineEnding() {
   BufferLine();
-  status_.Update(CheckEncoding(buffer_));
   if (buffer_.find('\n') == std::string::npos && buffer_.find('\r') != std::string::npos) terminator_ = '\r';
 }
 

@@ -26,7 +26,7 @@ class LineReader {
 
   // The number of the last line read, or of the line with the error; counted from 1.
   uint64_t line_number() const { return line_number_; }
-  // Not OK after a read error, a line that is too long, or input in UTF-16, UTF-32 or gzip.
+  // Not OK after a read error, or at a line that is too long or is not UTF-8 text.
   const absl::Status& status() const { return status_; }
   // What has been read beyond the last line, such as the start of one that is too long.
   std::string_view buffered() const { return std::string_view(buffer_).substr(begin_); }
@@ -36,7 +36,7 @@ class LineReader {
   bool Fill();
   // Returns the length of the next line. For a line that is too long it may return any length above the limit.
   size_t BufferLine();
-  void DetectFormat();
+  void DetectLineEnding();
   void DiscardLine();
 
   std::istream& in_;

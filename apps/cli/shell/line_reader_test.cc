@@ -51,11 +51,14 @@ TEST(LineReaderTest, AReadErrorIsNotTheEndOfTheInput) {
   EXPECT_EQ(ReadAll(LineReader(directory, 8)), "1: cannot read the input: Is a directory");
 }
 
-TEST(LineReaderTest, OtherEncodingsAreNamed) {
-  const std::pair<std::string, std::string> rows[] = {{"\xff\xfex\0"s, "UTF-16 "},  {"\xfe\xff\0x"s, "UTF-16 "},
-                                                      {"x\0y\0"s, "UTF-16LE"},      {"\0x\0y"s, "UTF-16BE"},
-                                                      {"\xff\xfe\0\0"s, "UTF-32 "}, {"\x1f\x8b", "compressed"}};
-  for (const auto& [text, name] : rows) EXPECT_TRUE(Read(text).starts_with("1: the input is " + name)) << Read(text);
+TEST(LineReaderTest, ALineThatIsNotUtf8TextIsAnErrorUnlessItIsSkipped) {
+  // These are four forms of UTF-16, then UTF-32, gzip and Latin-1.
+  for (const std::string& text :
+       {"\xff\xfex\0"s, "\xfe\xff\0x"s, "x\0y\0"s, "\0x\0y"s, "\xff\xfe\0\0"s, "\x1f\x8b"s, "caf\xe9"s}) {
+    EXPECT_TRUE(Read(text).starts_with("1: the input is not UTF-8 text")) << Read(text);
+    EXPECT_TRUE(Read("é\n" + text).starts_with("1<é>2: the input is not UTF-8 text")) << Read("é\n" + text);
+    EXPECT_EQ(Read(text + "\né", 2), "2<é>");
+  }
 }
 
 }  // namespace

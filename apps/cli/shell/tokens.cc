@@ -84,12 +84,7 @@ class Scanner {
   }
 
  private:
-  size_t Column(size_t position) const {
-    const std::string_view before = text_.substr(0, position);
-    return 1 + static_cast<size_t>(std::count_if(before.begin(), before.end(), [](char c) {
-             return (static_cast<unsigned char>(c) & 0xc0) != 0x80;
-           }));
-  }
+  size_t Column(size_t position) const { return 1 + Utf8Length(text_.substr(0, position)); }
 
   void Begin(bool literal) {
     if (in_word_) return;

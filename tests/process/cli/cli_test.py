@@ -515,8 +515,13 @@ class InputTest(CliTest):
         self.assert_ends(USAGE, stdin=b"# one\r\rget\r", says=b"line 3: ")
 
     def test_utf16_is_named(self):
-        self.assert_ends(USAGE, stdin="set a 1\n".encode("utf-16"), says=b"is UTF-16 and must be UTF-8")
+        self.assert_ends(USAGE, stdin="set a 1\n".encode("utf-16"), says=b"if it is UTF-16")
         self.assert_ends(USAGE, "import", "-", stdin='{"key":"a","value":"1"}\n'.encode("utf-16"), says=b"is UTF-16")
+
+    def test_a_script_in_latin_1_stops_before_it_stores_wrong_bytes(self):
+        script = "# names\nset name Müller\n".encode("latin-1")
+        self.assert_ends(USAGE, stdin=script, says=b"line 2: the input is not UTF-8")
+        self.assert_prints(b"", "list")
 
     def test_unreadable_standard_input_is_an_error(self):
         self.assert_ok("set", "a", "1")

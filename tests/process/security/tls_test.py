@@ -1,6 +1,5 @@
 """TLS on the node's port, with certificates from openssl, and with Python's ssl and grpcio as the other side."""
 
-import base64
 import pathlib
 import socket
 import ssl
@@ -100,16 +99,9 @@ class FilesTest(tls_peers.OpenSslTest):
         n1 = self.start_single()
         new = self.new_ca("new")
         old, pem = self.ca.pem.encode(), new.pem.encode()
-        pkcs7 = subprocess.check_output(["openssl", "crl2pkcs7", "-nocrl", "-certfile", new.path])
-        for bundle, warning in ((old + b"  " + pem.replace(b"\n", b"\n  "), "has an indented PEM block"),
-                                (old + pem.replace(b"\n", b"\\n"), "in place of line breaks"),
-                                (old + ssl.PEM_cert_to_DER_cert(new.pem), "has binary data"),
-                                (old + pkcs7, "has a PEM block that is not a certificate"),
-                                (old + base64.b64encode(pem), "has base64 outside a PEM block"),
-                                (old.rstrip() + pem, "lacks a line break")):
-            self.replace("ca", bundle)
-            self.await_warning(n1, warning)
-            self.assertEqual(self.status(n1, self.file("n1", "ca")).returncode, 2, "the CLI refuses it too")
+        self.replace("ca", old + ssl.PEM_cert_to_DER_cert(new.pem))
+        self.await_warning(n1, "data in another format than PEM")
+        self.assertEqual(self.status(n1, self.file("n1", "ca")).returncode, 2, "the CLI refuses it too")
         described = subprocess.check_output(["openssl", "x509", "-text", "-in", self.ca.path])
         self.replace("ca", b"# CAs\n" + described + b"\xef\xbb\xbf" + pem.replace(b"\n", b"\r\n"))
         self.await_log(n1, "reloaded the TLS files")

@@ -83,9 +83,7 @@ std::string ActorTimeText(int64_t unix_ms) {
 
 std::string ShortenedJson(const std::string& json, Format format) {
   if (format != Format::kTable || json.size() <= kMaxActorJsonBytes) return json;
-  size_t size = kMaxActorJsonBytes;
-  while (size > 0 && (json[size] & 0xc0) == 0x80) --size;
-  return absl::StrCat(json.substr(0, size), "… (", Grouped(json.size()), " bytes)");
+  return absl::StrCat(Absl(Utf8Prefix(json, kMaxActorJsonBytes)), "… (", Grouped(json.size()), " bytes)");
 }
 
 void PrintActorDescription(Printer& print, const actor::v1::DescribeActorResponse& actor) {

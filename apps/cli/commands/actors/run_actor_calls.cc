@@ -100,7 +100,6 @@ ExitCode CallActor(CommandCall call, Send send) {
   // BytesOf may have cut an oversize payload inside a character. The client rejects it for its size.
   if (json->size() <= kMaxValueBytes) {
     json = DecodeTextFile(*std::move(json));
-    if (json.ok() && !IsUtf8(*json)) json = absl::InvalidArgumentError("the payload is not UTF-8");
     if (!json.ok()) {
       return AskOrTellFailed(call,
                              ActorApi::WithCallError(json.status(), CallError::MALFORMED, CallError::NOT_DELIVERED));

@@ -155,7 +155,7 @@ absl::Status AddTxnItem(const std::string& list, JsonField item, Txn& txn) {
   return fields.Finish();
 }
 
-// LineReader drops a byte order mark, and explains UTF-16 and gzip.
+// LineReader drops a byte order mark, and refuses what is not UTF-8 text.
 absl::StatusOr<std::string> ReadTxnText(std::istream& in) {
   LineReader lines(in, kMaxCommandBytes);
   std::string text;
@@ -166,7 +166,6 @@ absl::StatusOr<std::string> ReadTxnText(std::istream& in) {
     }
   }
   if (!lines.status().ok()) return absl::InvalidArgumentError(lines.status().message());
-  if (!IsUtf8(text)) return absl::InvalidArgumentError("not UTF-8; convert it, or use key_base64 and value_base64");
   return text;
 }
 

@@ -73,6 +73,11 @@ std::string NameText(const X509_NAME* name) {
   return absl::StrCat("\"", absl::CHexEscape(text.data()), "\"");
 }
 
+// The text is empty if the client has no such file. Otherwise LoadTlsFiles has checked it.
+std::vector<pem::Certificate> CertificatesIn(std::string_view text) {
+  return pem::ParseCertificates(text).value_or(std::vector<pem::Certificate>());
+}
+
 // One handshake. It moves the bytes between OpenSSL and the socket itself, because OpenSSL's own writes raise SIGPIPE.
 class HandshakeProbe {
  public:
@@ -81,7 +86,7 @@ class HandshakeProbe {
         host_(std::move(host)),
         deadline_(deadline),
         system_roots_(files.ca.empty()),
-        own_chain_(pem::ParseCertificates(files.certificate)),
+        own_chain_(CertificatesIn(files.certificate)),
         context_(SSL_CTX_new(TLS_client_method())) {
     if (system_roots_) {
       const absl::Time began = absl::Now();
@@ -91,7 +96,7 @@ class HandshakeProbe {
       // On a busy machine, parsing these could use up all the time that the node has to answer.
       deadline_ += absl::Now() - began;
     }
-    for (const pem::Certificate& ca : pem::ParseCertificates(files.ca)) {
+    for (const pem::Certificate& ca : CertificatesIn(files.ca)) {
       X509_STORE_add_cert(SSL_CTX_get_cert_store(context_.get()), ca.get());
     }
     ssl_.reset(SSL_new(context_.get()));

@@ -12,6 +12,12 @@ echo 'checking that apt finds all dependencies'
 apt-get install --simulate --no-install-recommends ./dist/*.deb >/dev/null
 
 for package in dist/*.deb; do dpkg-deb --extract "$package" "$work"; done
+echo 'checking that the programs bring their libunistring, since Debian 13 has another one'
+[[ $(dpkg-deb --field dist/troupe_*.deb Depends) != *libunistring* ]]
+for program in troupe troupe-node; do
+  [[ $(ldd "$work/usr/bin/$program") == *"/../lib/troupe/libunistring.so"* ]]
+done
+
 tar -xf dist/troupe-*.tar.gz -C "$work"
 for bin in "$work"/usr/bin "$work"/troupe-*/bin; do
   echo "checking that a node from $bin serves"

@@ -20,7 +20,7 @@ from demo import add_demo
 from headers import installed_headers
 from host import DebianPackage, output_of
 from manuals import demo_manual, node_manual
-from runtime import bundle_libraries
+from runtime import bundle_libraries, bundle_unistring
 from tree import Tree
 
 CHECKOUT = Path(__file__).resolve().parents[2]
@@ -122,7 +122,8 @@ class Packager:
         tree.copy("usr/share/lintian/overrides/troupe", DEBIAN / "lintian-overrides")
         for script in ("postinst", "prerm", "postrm"):
             tree.copy(f"DEBIAN/{script}", DEBIAN / script, executable=True)
-        return self.finish_deb(tree, self.in_programs, {
+        unistring = bundle_unistring(tree, programs)
+        return self.finish_deb(tree, [*self.in_programs, unistring], {
             "Section": "database",
             # The system's CAs verify an OTLP collector, and cron reminders name time zones. After Debian 12, whose
             # tzdata provides tzdata-bookworm, aliases such as US/Eastern are in tzdata-legacy.

@@ -1,6 +1,7 @@
-"""The shared libraries in the tarball.
+"""The shared libraries in the tarball, and the one in the .deb.
 
-On Debian 12, no file may need a glibc newer than 2.34, or a libgcc_s newer than GCC 11's. Four libraries would:
+On Debian 12, no file of the tarball may need a glibc newer than 2.34, or a libgcc_s newer than GCC 11's. Four libraries
+would:
 
   libarchive  arc4random_buf, 2.36   the CLI links it from libbsd
   libcrypt    arc4random_buf, 2.36   Debian's archive is relinked with libbsd
@@ -45,6 +46,19 @@ def link_libcrypt(target: Path) -> list[Path]:
         script.write("XCRYPT_2.0 { global: crypt_rn; crypt_gensalt_rn; local: *; };")
         script.flush()
         return relink(archive, Path(script.name), target)
+
+
+def bundle_unistring(tree: Tree, programs: list[Path]) -> DebianPackage:
+    """Adds libunistring to the tree of the .deb, whose programs are in usr/bin. Returns the package that it is from.
+
+    The .deb cannot depend on that package, because it must also install on Debian 13, which has only libunistring.so.5.
+    The library stays a separate file, so that users can replace it, as the LGPL requires.
+    """
+    [library] = [each for each in host.shared_libraries(programs) if each.name.startswith("libunistring.")]
+    tree.copy(f"usr/lib/troupe/{library.name}", library)
+    for program in programs:
+        output_of("patchelf", "--set-rpath", "$ORIGIN/../lib/troupe", program)
+    return host.owners([library.resolve()])[0]
 
 
 def bundle_libraries(tree: Tree, programs: list[Path], for_release: bool) -> list[DebianPackage]:

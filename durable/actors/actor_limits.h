@@ -53,7 +53,6 @@ inline constexpr Duration kTurnTimeout = absl::Seconds(30);
 inline constexpr size_t kMaxTurnsInBatch = 64;
 // A batch that has run for this long starts no further turn, and its finished turns are committed.
 inline constexpr Duration kBatchSlice = absl::Milliseconds(50);
-inline constexpr Duration kMaxDeliveryPause = absl::Seconds(30);
 
 inline constexpr Duration kReceiptRetention = absl::Minutes(2);
 inline constexpr Duration kIdempotencyRetention = absl::Hours(24);

@@ -78,7 +78,6 @@ Task<std::vector<Row>> ReadNumberedRows(Router& router, std::string prefix, uint
                                         Instant deadline, size_t in_row = 1, ResultMemory* memory = nullptr) {
   ScanShard scan = ScanOfActorRows(prefix, from == 0 ? prefix : NumberedKey(prefix, from - 1), limit);
   limit = scan.request.max_entries;
-  // Release 0.3 ignores this bound, and has no shared rows.
   if (in_row > 1) scan.request.range.to = NumberedKey(prefix, from + limit + in_row);
   Task<ScanResult> scanning = memory == nullptr ? ScanWithRetry(router, kShardOfTag, scan, deadline)
                                                 : ScanWithinBudget(router, scan, deadline, *memory);
@@ -200,7 +199,7 @@ Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, siz
   }
 }
 
-// A token is the number of a shard, a slash, and the last actor that was visited in it, if any. Nodes of all releases
+// A token is the number of a shard, a slash, and the last actor that was visited in it, if any. Nodes
 // exchange tokens, and projections store them. So a restore can take one to another cluster, where the number of a
 // child means something else. That number is therefore followed by a dot and the count of founding shards.
 absl::StatusOr<PageRequest> PageOfHeads(const Router& router, const std::string& type, const std::string& token,

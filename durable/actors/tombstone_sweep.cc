@@ -14,7 +14,6 @@
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/rows/tombstones.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
@@ -108,7 +107,6 @@ Task<absl::Status> SweepTombstonesOf(Router& router, ShardId shard, const char* 
 }  // namespace
 
 Task<absl::Status> SweepTombstones(Router& router, ShardId shard) {
-  if (router.routes().shared_map()->version < kTombstonesVersion) co_return absl::OkStatus();
   const absl::Status topics = co_await SweepTombstonesOf(router, shard, kTopicActorType);
   if (!topics.ok()) co_return topics;
   co_return co_await SweepTombstonesOf(router, shard, kStatePoolActorType);

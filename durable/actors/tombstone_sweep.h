@@ -14,8 +14,8 @@ class Router;
 
 namespace durable {
 
-// For a shard that this node leads. It does nothing below cluster version 12. A tombstone stays while it has receipts
-// that a retry may need. Each write compares the versions of the heads, so a name may be in use again meanwhile.
+// For a shard that this node leads. A tombstone stays while it has receipts that a retry may need. Each write
+// compares the versions of the heads, so a name may be in use again meanwhile.
 Task<absl::Status> SweepTombstones(Router& router, ShardId shard);
 
 }  // namespace durable

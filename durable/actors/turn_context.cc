@@ -11,7 +11,6 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/json_messages.h"
 #include "durable/actors/rows/actor_rows.h"
-#include "durable/actors/schedule_forms.h"
 #include "durable/actors/turn_services.h"
 
 namespace troupe {
@@ -20,7 +19,6 @@ namespace {
 // The end of the year 9999.
 constexpr int64_t kLatestReminderMs = 253'402'300'799'999;
 constexpr size_t kMaxEventsInPage = 1000;
-constexpr char kJsonRequest[] = "a request in JSON";
 
 const internal::v1::TurnBatch::Turn& TurnOf(const internal::v1::TurnBatch& batch, int turn) {
   return turn < 0 ? internal::v1::TurnBatch::Turn::default_instance() : batch.turns(turn);
@@ -111,7 +109,6 @@ absl::Status TurnContext::CheckSend(const actor::v1::Call& call) const {
   absl::Status status = services_.CheckEncoding(call);
   if (call.has_json()) {
     status.Update(JsonCallTo(call.actor(), JsonMessage(call.message(), call.json())).status());
-    status.Update(services_.CheckUpgraded(kJsonRequest));
   }
   status.Update(services_.CheckSend(call));
   return status;
@@ -130,7 +127,6 @@ void TurnContext::Request(std::string actor, const Message& message, uint64_t ta
 }
 
 void TurnContext::Request(std::string actor, JsonMessage message, uint64_t tag) {
-  error_.Update(services_.CheckUpgraded(kJsonRequest));
   if (auto* const send = AddSend(JsonCallTo(std::move(actor), std::move(message)))) send->set_tag(tag);
 }
 
@@ -145,12 +141,11 @@ void TurnContext::Request(std::string actor, JsonMessage message, uint64_t tag, 
 }
 
 void TurnContext::SetTimeoutOfLastSend(Duration timeout) {
-  if (error_.ok()) error_ = durable::SetRequestTimeout(*effects_.mutable_sends()->rbegin(), timeout, services_);
+  if (error_.ok()) error_ = durable::SetRequestTimeout(*effects_.mutable_sends()->rbegin(), timeout);
 }
 
 void TurnContext::DeleteActor() {
   RequireDurable("DeleteActor to remove", ", or use Passivate");
-  error_.Update(services_.CheckJobOptions("deleting an actor from its handler"));
   effects_.set_deletes_actor(true);
   Passivate();
 }
@@ -206,8 +201,6 @@ void TurnContext::RemindCron(std::string name, std::string schedule, const Messa
     return error_.Update(
         InvalidReminder(name, std::string((parsed.ok() ? found.status() : parsed.status()).message())));
   }
-  if (IsNewScheduleForm(schedule))
-    error_.Update(services_.CheckUpgraded("a schedule with a nickname or a step such as 0/5"));
   internal::v1::ActorReminder& reminder = AddReminder(std::move(name), parsed->Next(Now(), *found), &message);
   reminder.set_cron(std::move(schedule));
   reminder.set_zone(std::move(zone));

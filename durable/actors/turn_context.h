@@ -87,11 +87,11 @@ class TurnContext {
   const std::string& sender() const;
   // The owner's wall clock when it dispatched the turn.
   absl::Time Now() const;
-  // Unique in the cluster, and the same each time that the message is handled. From cluster version 12 on, a replay
+  // Unique in the cluster, and the same each time that the message is handled. A replay
   // keeps it too.
   std::string message_id() const;
   // 1 plus the failures of this message that count towards its retry policy, which RetryLater and a lost host do not. 1
-  // for an ask, and after a replay. 0 if it is unknown, because the actor's owner still runs release 0.4.
+  // for an ask, and after a replay.
   uint32_t attempt() const;
   // The reminder that sent the message, if any, and how many of its ticks were skipped before this one.
   const std::string& reminder() const;
@@ -118,14 +118,14 @@ class TurnContext {
   void Send(std::string actor, JsonMessage message);
   // The same, but this actor then receives an actor::v1::Response with `tag` and the handler's reply or error.
   void Request(std::string actor, const Message& message, uint64_t tag);
-  // The reply is JSON too. Needs cluster version 11.
+  // The reply is JSON too.
   void Request(std::string actor, JsonMessage message, uint64_t tag);
   // If no reply has arrived within the timeout, of at most 365 days, the one Response has `timed_out`. The target may
-  // still commit the message, and its reply is dropped. Needs cluster version 12.
+  // still commit the message, and its reply is dropped.
   void Request(std::string actor, const Message& message, uint64_t tag, Duration timeout);
   void Request(std::string actor, JsonMessage message, uint64_t tag, Duration timeout);
   // Sends a message to any virtual actor once the turn has succeeded and, for a durable actor, committed. It arrives at
-  // most once, and in no particular order. Needs cluster version 11.
+  // most once, and in no particular order.
   void Tell(std::string actor, const Message& message);
   void Tell(std::string actor, JsonMessage message);
 
@@ -133,7 +133,7 @@ class TurnContext {
   void Passivate() { passivates_ = true; }
   // Removes this actor's state, journal, reminders and dead letters with the turn, including what the turn adds to
   // them. Its reply and messages are delivered. Waiting messages reach a fresh actor, but the ticks of its reminders
-  // and the outcomes of its requests so far do not. Needs cluster version 12.
+  // and the outcomes of its requests so far do not.
   void DeleteActor();
 
   // The error with which Request would fail the turn, if any. For a protobuf message, it is also that of Send.

@@ -36,8 +36,6 @@ class TurnRows {
     if (cache_ != nullptr) cache_->Follow(batch);
   }
 
-  // Whether the cluster's version allows data rows, as far as the owner knows.
-  bool allowed() const { return batch_.rows_allowed(); }
   bool lacking() const { return effects_.rows().lacking(); }
 
   // Empty if there is no such row. The reference is valid until the next Put or CacheReads.

@@ -6,14 +6,14 @@
 
 namespace troupe::durable {
 
-absl::Status SetRequestTimeout(pb::QueuedMessage& request, Duration timeout, TurnServices& services) {
+absl::Status SetRequestTimeout(pb::QueuedMessage& request, Duration timeout) {
   if (timeout <= absl::ZeroDuration() || timeout > kMaxRequestTimeout) {
     return Undelivered(CallError::MALFORMED,
                        absl::StrCat("invalid request to ", request.call().actor(), ": its timeout is ",
                                     absl::FormatDuration(timeout), ", but must be positive and at most 365 days"));
   }
   request.set_timeout_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(absl::Ceil(timeout, absl::Milliseconds(1)))));
-  return services.CheckJobOptions("a request with a timeout");
+  return absl::OkStatus();
 }
 
 }  // namespace troupe::durable

@@ -24,10 +24,6 @@ class TurnServices {
   virtual absl::Status CheckTell(const actor::v1::Call& call) = 0;
   // Fails for a protobuf message to a worker's actor.
   virtual absl::Status CheckEncoding(const actor::v1::Call& call) = 0;
-  // Fails while the cluster may have nodes of release 0.3, which would ignore or misread `what`.
-  virtual absl::Status CheckUpgraded(const char* what) = 0;
-  // The same for release 0.4.
-  virtual absl::Status CheckJobOptions(const char* what) = 0;
   virtual Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) = 0;
   virtual Future<EventPage> ReadEvents(std::string actor, uint64_t from, size_t limit) = 0;
   virtual Future<ActorNamePage> ListActors(std::string type, std::string token) = 0;
@@ -55,7 +51,7 @@ class PrivilegedTurn {
 };
 
 // For hosts of both kinds. The errors are those of a call.
-absl::Status SetRequestTimeout(pb::QueuedMessage& request, Duration timeout, TurnServices& services);
+absl::Status SetRequestTimeout(pb::QueuedMessage& request, Duration timeout);
 
 }  // namespace durable
 

@@ -25,7 +25,6 @@
 #include "durable/actors/owner/tell_sender.h"
 #include "durable/actors/retry_policy.h"
 #include "durable/actors/turn_services.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 
@@ -51,8 +50,6 @@ struct WireFormat<durable::ConfirmHost> {
 namespace {
 
 constexpr int kHostsPerType = 8;
-// Requests in JSON, tells from handlers, and the forms of schedules that release 0.3 lacks.
-constexpr uint32_t kActorRequestsVersion = kTransactionsVersion;
 // For hosts, the endpoint and loads: as many as the node routes.
 constexpr size_t kVirtualMailbox = 65536;
 
@@ -113,21 +110,12 @@ class NodeTurnServices final : public TurnServices {
 
   absl::Status CheckTell(const actor::v1::Call& call) override {
     if (absl::Status valid = CheckVirtualName(call.actor()); !valid.ok()) return valid;
-    absl::Status status = CheckUpgraded("a tell from a handler");
-    status.Update(CheckEncoding(call));
+    absl::Status status = CheckEncoding(call);
     status.Update(durable::CheckQueuedPayload(call));
     return status;
   }
 
   absl::Status CheckEncoding(const actor::v1::Call& call) override { return hosts_.CheckEncoding(call); }
-
-  absl::Status CheckUpgraded(const char* what) override {
-    return durable::CheckVersionForCall(router_, kActorRequestsVersion, what);
-  }
-
-  absl::Status CheckJobOptions(const char* what) override {
-    return durable::CheckVersionForCall(router_, kJobOptionsVersion, what);
-  }
 
   Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) override {
     return calls_.Route(std::move(call), timeout);

@@ -19,7 +19,7 @@ constexpr char kUndoneTurnNote[] = ", but this attempt committed nothing";
 
 absl::Status MaybeDeliveredWithText(const absl::Status& error, absl::string_view text) {
   CallError::Reason reason = ErrorOfCall(error).reason();
-  // Python's SDK of release 0.6 takes MAILBOX_FULL to mean that nothing was done, whatever the delivery says.
+  // Callers take MAILBOX_FULL to mean that nothing was done.
   if (reason == CallError::MAILBOX_FULL) reason = CallError::OVERLOADED;
   // These phrases are about a queue or a refused commit. They would mislead a caller whose handler has run.
   const std::string cause =
@@ -45,7 +45,6 @@ std::string FormatMessageId(const std::string& actor, uint64_t source, uint64_t 
 std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn) {
   if (!turn.id().empty()) return turn.id();
   if (turn.sequence() != 0) return absl::StrCat(actor, "#", turn.sequence());
-  if (turn.id_high() == 0 && turn.id_low() == 0) return "";
   return FormatMessageId(actor, turn.id_high(), turn.id_low());
 }
 
@@ -65,14 +64,7 @@ std::optional<std::string> ShortNameOf(const std::string& actor) {
 }
 
 uint32_t PriorityOf(const pb::TurnBatch& batch) {
-  int callers = batch.callers_size();
-  bool awaited = batch.awaited();
-  // Earlier releases say it only for each turn.
-  for (const pb::TurnBatch::Turn& turn : batch.turns()) {
-    callers = std::max(callers, turn.callers_size());
-    awaited |= turn.sequence() == 0;
-  }
-  return awaited ? kAskPriority + static_cast<uint32_t>(callers) : 0;
+  return batch.awaited() ? kAskPriority + static_cast<uint32_t>(batch.callers_size()) : 0;
 }
 
 pb::HostId HostIdOf(const std::string& node, uint64_t worker) {

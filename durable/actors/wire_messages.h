@@ -29,7 +29,7 @@ actor::v1::Call PayloadOf(const actor::v1::Call& call);
 
 // `source` stands for the client or the owner that has numbered the message.
 std::string FormatMessageId(const std::string& actor, uint64_t source, uint64_t number);
-// The same each time that the turn's message is handled. Empty for an ask from an owner of release 0.3.
+// The same each time that the turn's message is handled.
 std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn);
 inline uint32_t AttemptOf(const pb::TurnBatch::Turn& turn) { return turn.sequence() == 0 ? 1 : turn.attempt(); }
 // What replaces the name in the IDs of new messages; none if the name itself is short, and safe in an HTTP header.

@@ -10,8 +10,8 @@
 #include "cluster/app/payload_codec.h"
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_reader.h"
+#include "durable/actors/owner/call_checks.h"
 #include "durable/actors/virtual_runtime.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 
@@ -59,13 +59,6 @@ BackingActors::BackingActors(const BackingNode& node, std::string type)
   ChangeLog::Start(node.runtime.cluster(), node.runtime.owners(), type_);
 }
 
-absl::Status BackingActors::CheckVersion(uint32_t needed, const std::string& what) const {
-  absl::Status version = node_.router.CheckClusterVersion(needed, what);
-  if (version.ok()) return version;
-  return absl::IsFailedPrecondition(version) ? Undelivered(CallError::UPGRADE_NEEDED, version.message())
-                                             : ReadFailure(version);
-}
-
 Future<void> BackingActors::AwaitChange(AwaitNewVersion await, Instant until) const {
   const Duration left = until - executor().Now();
   if (left <= absl::ZeroDuration()) return ResolvedFuture<void>(absl::DeadlineExceededError("no change"));
@@ -79,8 +72,7 @@ Task<EventPage> BackingActors::ReadJournal(const std::string& name, uint64_t fro
 
 Task<BackingPage> BackingActors::List(std::string token, StatePredicate is_deleted, uint32_t live_field,
                                       Instant deadline) const {
-  const absl::Status version = CheckVersion(kActorsVersion, "durable topics and state pools");
-  if (!version.ok()) co_return version;
+  if (const absl::Status known = durable::CheckShardsKnown(node_.router); !known.ok()) co_return ReadFailure(known);
   absl::StatusOr<PageRequest> request = durable::PageOfHeads(node_.router, type_, token, kMaxPageEntries);
   if (!request.ok()) co_return request.status();
   request->filter = WithoutDeleted(is_deleted);

@@ -1,4 +1,14 @@
 // What durable topics and state pools share: each is a durable actor of a reserved type, whose ID is its name.
+//
+// durable/actors/rows/actor_rows.h has the keys of their rows, which hold:
+//
+//   troupe.topic  state      TopicInfo, with the consumers' cursors
+//                 journal    a StoredMessage for each message, and a DeleteTopicRequest for each deletion. Up to 50 of
+//                            one append share a row, `0x00 EventList` (durable/actors/rows/journal_rows.h).
+//                 data rows  numbered from 0, each about 512 bytes of TopicInfo.Index
+//   troupe.state  state      StoredPool; without data rows, its `document` has the JSON
+//                 data rows  numbered by a PoolNode's ID times 2^24 plus an index: a bucket of an object as a PoolNode,
+//                            or 32 KiB of the JSON of a string, an array or a long key (pool_layout.h)
 #ifndef TROUPE_DURABLE_MESSAGING_BACKING_ACTORS_H_
 #define TROUPE_DURABLE_MESSAGING_BACKING_ACTORS_H_
 
@@ -47,9 +57,6 @@ class BackingActors {
   Executor& executor() const { return node_.system.executor(); }
   Router& router() const { return node_.router; }
   VirtualRuntime& runtime() const { return node_.runtime; }
-
-  // The error for a request that needs this cluster version, if any. `what` names the feature.
-  absl::Status CheckVersion(uint32_t needed, const std::string& what) const;
 
   // Sends a request. Its `request_id`, if it has one, becomes that of the call.
   template <typename M>

@@ -32,7 +32,7 @@ struct HeadCommitted {
 };
 struct ReleasePolls {};
 
-// A node has one for each actor type. Nodes of release 0.3 have none.
+// A node has one for each actor type.
 class ChangeLog : public Actor<ChangeLog> {
  public:
   // A poll is answered within this time, also if nothing has changed.

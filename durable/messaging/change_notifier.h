@@ -1,8 +1,8 @@
 // Tells the readers on one node when a topic or pool may have changed.
 //
 // All who wait for a name share its probes. A probe is a linearizable read, so it is repeated only when the ChangeLog
-// of the shard's leader reports a commit. While no poll of that log works, as during an election or with a leader of
-// release 0.3, each name is probed ten times a second.
+// of the shard's leader reports a commit. While no poll of that log works, as during an election, each name is probed
+// ten times a second.
 #ifndef TROUPE_DURABLE_MESSAGING_CHANGE_NOTIFIER_H_
 #define TROUPE_DURABLE_MESSAGING_CHANGE_NOTIFIER_H_
 

@@ -21,7 +21,6 @@
 #include "durable/messaging/feed_actor.h"
 #include "durable/messaging/topic_actor.h"
 #include "durable/messaging/topic_retention.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe {
 namespace {
@@ -239,17 +238,11 @@ DurableTopics::DurableTopics(const BackingNode& node) : topics_(node, kTopicActo
 
 void DurableTopics::CreateTopic(const api::CreateTopicRequest& request, Duration timeout,
                                 Done<api::CreateTopicResponse> done) const {
-  if (request.max_age_ms() != 0 || request.max_bytes() != 0) {
-    const absl::Status version = topics_.CheckVersion(kDataRowsVersion, "retention by age or by bytes");
-    if (!version.ok()) return done(version);
-  }
   topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
 }
 
 void DurableTopics::UpdateTopic(const api::UpdateTopicRequest& request, Duration timeout,
                                 Done<api::TopicInfo> done) const {
-  const absl::Status version = topics_.CheckVersion(kDataRowsVersion, "changing a topic's retention");
-  if (!version.ok()) return done(version);
   topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
 }
 
@@ -279,8 +272,6 @@ void DurableTopics::AppendOnce(const api::AppendRequest& request, Duration timeo
   if (request.idempotency_key().empty() || request.idempotency_key().size() > kMaxIdempotencyKeyBytes) {
     return done(MalformedRequest(absl::StrCat("an idempotency key has 1 to ", kMaxIdempotencyKeyBytes, " bytes")));
   }
-  const absl::Status version = topics_.CheckVersion(kIdempotentAppendVersion, "an append with an idempotency key");
-  if (!version.ok()) return done(version);
   const Instant deadline = topics_.executor().Now() + timeout;
   topics_.Ask(request.topic(), pb::LocateFetch(), timeout)
       .Then([topics = topics_, append = request, deadline, traceparent = std::string(TraceScope::Current()),
@@ -314,9 +305,7 @@ void DurableTopics::DeleteConsumer(const api::DeleteConsumerRequest& request, Du
 
 void DurableTopics::CreateFeed(const api::CreateFeedRequest& request, Duration timeout,
                                Done<api::CreateFeedResponse> done) const {
-  absl::Status valid = CheckFeedTarget(request, topics_.runtime().hosts());
-  if (valid.ok()) valid = topics_.CheckVersion(kFeedsVersion, "a feed");
-  if (!valid.ok()) return done(valid);
+  if (const absl::Status valid = CheckFeedTarget(request, topics_.runtime().hosts()); !valid.ok()) return done(valid);
   topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
 }
 

@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/reserved_types.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/router.h"
 #include "support/text.h"
 
@@ -115,7 +114,6 @@ std::vector<Problem> LagMonitor::Warnings() const {
 }
 
 Task<> LagMonitor::Refresh() {
-  if (router_.routes().shared_map()->version < kActorsVersion) co_return;
   const std::vector<ShardId> led = owners_.Shards();
   KeepOnly(led);
   for (const ShardId shard : led) {

@@ -2,7 +2,7 @@
 // bytes for each. Both ends are in the topic's state, and the middle is in data rows, so few turns touch a row.
 //
 // It covers consecutive messages. It lags behind `first` while many are being dropped, and behind `last` while those of
-// a topic from before cluster version 11 are being counted.
+// a topic that was stored before cluster version 11, and so without an index, are being counted.
 #ifndef TROUPE_DURABLE_MESSAGING_MESSAGE_INDEX_H_
 #define TROUPE_DURABLE_MESSAGING_MESSAGE_INDEX_H_
 

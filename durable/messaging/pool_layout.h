@@ -42,7 +42,7 @@ inline uint64_t JsonBytesOf(const internal::v1::StoredPool& pool) {
   return pool.has_root() ? pool.root().bytes() : pool.document().size();
 }
 
-// Whether the key is in `name`. Release 0.4 could store an empty name beside a short key.
+// Whether the key is in `name`. Pools that release 0.4 has stored may have an empty name beside a short key.
 inline bool HasLongKey(const PoolNode& member) { return JsonBytesOf(member.name()) > 0; }
 // Where a key is or would be among the members of a bucket, or of an object without rows.
 int PositionOfMember(const PoolNode& holder, const std::string& stored_key);

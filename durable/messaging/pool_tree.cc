@@ -167,9 +167,9 @@ void PoolTree::Release(const PoolNode& node) {
   }
 }
 
-absl::Status PoolTree::Store(bool may_spread) {
+absl::Status PoolTree::Store() {
   if (!status_.ok()) return status_;
-  if (had_rows_ || (may_spread && root().bytes() > kSmallDocumentBytes)) Settle(root());
+  if (had_rows_ || root().bytes() > kSmallDocumentBytes) Settle(root());
   if (!status_.ok() || HasPoolRows(root())) return status_;
   absl::StatusOr<std::string> document = PrintPoolNode(root(), rows_);
   if (!document.ok()) return document.status();

@@ -32,8 +32,9 @@ class PoolTree {
   void Remove(const Trail& trail, const std::string& key);
   void SetRoot(const nlohmann::json& object);
 
-  // Without `may_spread`, a document that has no rows gets none.
-  absl::Status Store(bool may_spread);
+  // Spreads a large document over rows. Pools that were stored before cluster version 11 have up to 512 KiB in the
+  // state, and get their rows here, with their first update.
+  absl::Status Store();
 
  private:
   struct Bucket {

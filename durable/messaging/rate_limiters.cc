@@ -11,12 +11,10 @@
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/durable_actor.h"
-#include "durable/actors/owner/call_checks.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/backing_actors.h"
 #include "durable/messaging/limiter_schedule.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/router.h"
 
 TROUPE_REPLY(troupe::actor::v1::ThrottleRequest, troupe::actor::v1::ThrottleResponse);
@@ -71,9 +69,7 @@ void RateLimiters::AddActorType(App& app) {
 
 void RateLimiters::Throttle(const actor::v1::ThrottleRequest& request, Duration timeout,
                             Done<actor::v1::ThrottleResponse> done) const {
-  absl::Status valid = CheckThrottle(request);
-  if (valid.ok()) valid = durable::CheckVersionForCall(router_, kThrottleVersion, "a rate limit");
-  if (!valid.ok()) return done(valid);
+  if (const absl::Status valid = CheckThrottle(request); !valid.ok()) return done(valid);
   actor::v1::ThrottleRequest known_fields = request;
   known_fields.DiscardUnknownFields();
   AskLimiter(known_fields, router_.executor().Now() + timeout, /*attempt=*/1, std::move(done));

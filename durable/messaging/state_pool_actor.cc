@@ -194,8 +194,7 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
       return absl::ResourceExhaustedError(
           "the state pool is still purging what was removed from it: retry in a moment");
     }
-    // The owner may learn of the cluster's version later than the node that has accepted a large quota.
-    if (absl::Status stored = tree.Store(rows.allowed() || pool.quota_bytes() > kDefaultPoolQuota); !stored.ok()) {
+    if (absl::Status stored = tree.Store(); !stored.ok()) {
       return stored;
     }
     if (const absl::Status fits = rows.CheckLimits(pool.ByteSizeLong()); !fits.ok()) {

@@ -9,7 +9,6 @@
 
 namespace troupe {
 
-// Also the largest below cluster version 11, where the whole document is in the state.
 inline constexpr uint64_t kDefaultPoolQuota = 512 << 10;
 
 void AddStatePoolActor(App& app);

@@ -16,7 +16,6 @@
 #include "durable/messaging/pool_layout.h"
 #include "durable/messaging/state_pool_actor.h"
 #include "durable/messaging/state_stream.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/budgeted_reads.h"
 
@@ -42,12 +41,6 @@ Task<pb::PoolReading> ReadPoolWithinBudget(const BackingActors& pools, const api
     const TraceScope scope(traceparent);
     const Duration left = deadline - pools.executor().Now();
     if (bytes >= kMaxPoolReadBytes) return pools.Ask(request.pool(), request, left);
-    if (pools.router().routes().shared_map()->version < kPoolReadLimitVersion) {
-      // An older owner cannot limit its reply, so the read has to reserve the largest.
-      pb::PoolReading largest;
-      largest.set_left_out_bytes(kMaxPoolReadBytes);
-      return ResolvedFuture<pb::PoolReading>(std::move(largest));
-    }
     pb::ReadPoolUpTo read;
     *read.mutable_request() = request;
     read.set_max_bytes(bytes);
@@ -134,17 +127,11 @@ StatePools::StatePools(const BackingNode& node) : pools_(node, kStatePoolActorTy
 
 void StatePools::CreateStatePool(const api::CreateStatePoolRequest& request, Duration timeout,
                                  Done<api::CreateStatePoolResponse> done) const {
-  if (request.quota_bytes() > kDefaultPoolQuota) {
-    const absl::Status version = pools_.CheckVersion(kDataRowsVersion, "a quota above 512 KiB");
-    if (!version.ok()) return done(version);
-  }
   pools_.Ask(request.pool(), request, timeout).Then(std::move(done));
 }
 
 void StatePools::SetStatePoolQuota(const api::SetStatePoolQuotaRequest& request, Duration timeout,
                                    Done<api::SetStatePoolQuotaResponse> done) const {
-  const absl::Status version = pools_.CheckVersion(kDataRowsVersion, "changing a pool's quota");
-  if (!version.ok()) return done(version);
   pools_.Ask(request.pool(), request, timeout).Then(std::move(done));
 }
 
@@ -168,8 +155,6 @@ void StatePools::GetState(const api::GetStateRequest& request, Duration timeout,
 
 void StatePools::ListStateKeys(const api::ListStateKeysRequest& request, Duration timeout,
                                Done<api::ListStateKeysResponse> done) const {
-  const absl::Status version = pools_.CheckVersion(kPoolKeyListingVersion, "listing the keys of a state pool");
-  if (!version.ok()) return done(version);
   pools_.Ask(request.pool(), request, timeout).Then(std::move(done));
 }
 

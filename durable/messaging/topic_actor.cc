@@ -97,10 +97,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     topic.set_max_age_ms(request.max_age_ms());
     topic.set_max_bytes(request.max_bytes());
     topic.set_first(topic.last() + 1);
-    // The owner may learn of the cluster's version later than the node that has accepted these limits.
-    if (durable::TurnRows(context).allowed() || topic.max_age_ms() != 0 || topic.max_bytes() != 0) {
-      IndexFor(context).Restart(topic.first());
-    }
+    IndexFor(context).Restart(topic.first());
     response.set_created(true);
     return response;
   }

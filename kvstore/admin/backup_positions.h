@@ -1,5 +1,4 @@
-// How BackupService names shards. Released CLIs count from 0, so its requests carry positions in slot order.
-// A split shifts the later positions; range_backup.h says how HoldShard hides that.
+// How BackupService names shards: by their positions in slot order, from 0. A split shifts the later positions.
 #ifndef TROUPE_KVSTORE_ADMIN_BACKUP_POSITIONS_H_
 #define TROUPE_KVSTORE_ADMIN_BACKUP_POSITIONS_H_
 

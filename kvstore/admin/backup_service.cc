@@ -9,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/admin/backup_positions.h"
-#include "kvstore/admin/range_backup.h"
 #include "kvstore/admin/restore_mark.h"
 #include "kvstore/admin/verification.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -111,8 +110,7 @@ absl::StatusOr<kv::v1::RestoreKeysResponse> CountRestoredKeys(const std::vector<
   }
   kv::v1::RestoreKeysResponse counts;
   for (size_t i = 0; i < counted.size(); ++i) {
-    // A leader of release 0.2 reports success for a newer key too, with that key's version.
-    if (ends[i]->condition_held && ends[i]->version == counted[i].version) {
+    if (ends[i]->condition_held) {
       counts.set_written(counts.written() + 1);
       continue;
     }
@@ -140,13 +138,8 @@ absl::StatusOr<HeldBuckets> BucketsOfMoment(const Router& router, uint64_t momen
 }
 
 // Checks what the requests of a pass over a shard have in common.
-absl::StatusOr<HeldBuckets> BucketsOfPass(Router& router, uint64_t moment, uint32_t position,
+absl::StatusOr<HeldBuckets> BucketsOfPass(const Router& router, uint64_t moment, uint32_t position,
                                           const std::string& cursor) {
-  // A leader of an earlier release would ignore the pass, and reply with one bucket.
-  const uint32_t version = router.routes().shared_map()->version;
-  if (absl::Status ready = RequireVersion(version, kOrderedKeysVersion, "reading a whole shard"); !ready.ok()) {
-    return ready;
-  }
   if (cursor.size() > kMaxPassCursorBytes) {
     return absl::InvalidArgumentError("the cursor is too long; pass that of the previous response");
   }
@@ -163,11 +156,10 @@ kv::v1::HoldShardResponse HeldShardOf(const ScanResult& scan, SlotRange slots) {
   return response;
 }
 
-template <typename Response>
-void MoveKeysToResponse(BucketPart& part, Response& response) {
+void MoveKeysToResponse(BucketPart& part, kv::v1::ReadShardResponse& response) {
   for (KeyRecord& each : part.records) {
     if (each.record.HasEnded(part.clock)) continue;
-    // The client never sees such a key, since that of release 0.2 would restore it as a permanent one.
+    // A backup has no leases, so it would restore such a key as a permanent one.
     if (each.record.lease() != 0) {
       response.set_leased_keys(response.leased_keys() + 1);
       continue;
@@ -184,13 +176,11 @@ absl::StatusOr<kv::v1::ReadSystemRowsResponse> SystemRowsResponseOf(BucketPart p
   kv::v1::ReadSystemRowsResponse response;
   response.set_more(part.more);
   for (KeyRecord& each : part.records) {
-    // A leader of an earlier release has no system rows, and replies with keys.
-    if (each.kind == SystemKind::kNone) return kv::v1::ReadSystemRowsResponse();
     if (each.kind == SystemKind::kActor && each.key == kRestoreMarkKey) continue;
-    // Earlier clients would store these as actors' rows.
+    // A client that does not expect these would store them as actors' rows.
     if (each.kind == SystemKind::kEtcd && !with_keyspaces) {
       return absl::FailedPreconditionError(
-          "the cluster has etcd keyspaces, which this client cannot back up; use release 0.5 or later");
+          "the cluster has etcd keyspaces, which this client does not back up; set with_keyspaces");
     }
     kv::v1::SystemRow& row = *response.add_rows();
     row.set_kind(static_cast<uint32_t>(each.kind));
@@ -238,43 +228,26 @@ Future<kv::v1::VerifyShardResponse> VerifyAtPosition(Cluster& cluster, Router& r
   return std::move(response);
 }
 
-// In slot order.
-std::vector<ShardId> ShardsToHold(const ShardMap& map, const kv::v1::HoldShardRequest& request) {
-  const auto position = static_cast<int>(request.shard());
-  if (request.live_position()) return {map.ShardAt(position)};
-  return position < map.founding() ? map.LiveShardsOf(static_cast<ShardId>(position)) : std::vector<ShardId>();
-}
-
-Future<RangeViews> HoldAtPosition(Router& router, const ShardMap& map, const kv::v1::HoldShardRequest& request,
-                                  Duration timeout) {
+Future<kv::v1::HoldShardResponse> HoldAtPosition(Router& router, const ShardMap& map,
+                                                 const kv::v1::HoldShardRequest& request, Duration timeout) {
   if (std::cmp_greater_equal(request.shard(), map.size())) {
-    return ResolvedFuture<RangeViews>(NoSuchPosition(router.routes(), request.shard()));
+    return ResolvedFuture<kv::v1::HoldShardResponse>(NoSuchPosition(router.routes(), request.shard()));
   }
-  const std::vector<ShardId> shards = ShardsToHold(map, request);
-  std::vector<Future<ScanResult>> scans;
-  scans.reserve(shards.size());
-  for (const ShardId shard : shards) {
-    // A scan that gives nothing holds the moment at which it was made, if there is anything to scan.
-    const ScanShard hold{.request = {.shard = shard, .max_entries = 0, .max_bytes = 1},
-                         .hold_view = true,
-                         .checks_system_rows = request.with_system_rows()};
-    scans.push_back(router.Scan(shard, hold, timeout));
-  }
-  auto [held, reply] = MakeFuture<RangeViews>();
-  AllOf(std::move(scans)).Then([map, shards, reply = std::move(reply)](const auto& all) mutable {
-    if (!all.ok()) return reply(all.status());
-    RangeViews views;
-    for (size_t i = 0; i < shards.size(); ++i) {
-      const absl::StatusOr<ScanResult>& scan = (*all)[i];
-      if (!scan.ok()) return reply(scan.status());
-      if (NeedsView(*scan) && scan->view == 0) {
-        return reply(
-            absl::ResourceExhaustedError("too many read snapshots of this shard are open; try again in a moment"));
-      }
-      *views.add_shards() = HeldShardOf(*scan, map.RangeOf(shards[i]));
-    }
-    reply(std::move(views));
-  });
+  const ShardId shard = map.ShardAt(static_cast<int>(request.shard()));
+  // A scan that gives nothing holds the moment at which it was made, if there is anything to scan.
+  const ScanShard hold{.request = {.shard = shard, .max_entries = 0, .max_bytes = 1},
+                       .hold_view = true,
+                       .checks_system_rows = request.with_system_rows()};
+  auto [held, reply] = MakeFuture<kv::v1::HoldShardResponse>();
+  router.Scan(shard, hold, timeout)
+      .Then([slots = map.RangeOf(shard), reply = std::move(reply)](const absl::StatusOr<ScanResult>& scan) mutable {
+        if (!scan.ok()) return reply(scan.status());
+        if (NeedsView(*scan) && scan->view == 0) {
+          return reply(
+              absl::ResourceExhaustedError("too many read snapshots of this shard are open; try again in a moment"));
+        }
+        reply(HeldShardOf(*scan, slots));
+      });
   return std::move(held);
 }
 
@@ -324,28 +297,12 @@ void BackupService::HoldShard(const kv::v1::HoldShardRequest& request, Duration 
   const auto pass = [this, request](const ShardMap& map, Duration left) {
     return HoldAtPosition(router_, map, request, left);
   };
-  Replan<RangeViews>(router_, deadline, pass)
-      .Then([this, deadline, done = std::move(done)](absl::StatusOr<RangeViews> views) mutable {
-        if (!views.ok()) return done(views.status());
-        JoinRange(cluster_, *std::move(views), deadline - router_.executor().Now(), std::move(done));
-      });
-}
-
-template <typename Request, typename Response>
-void BackupService::ReadRange(const Request& request, Duration timeout, Done<Response> done) {
-  const Instant deadline = router_.executor().Now() + timeout;
-  FindRange(cluster_, router_.routes(), request.moment(), timeout)
-      .Then([this, request, deadline, done = std::move(done)](absl::StatusOr<RangeViews> views) mutable {
-        if (!views.ok()) return done(AsReadError(views.status()));
-        RangeReader(*this, router_.executor(), *std::move(views), deadline).Read(request, std::move(done));
-      });
+  Replan<kv::v1::HoldShardResponse>(router_, deadline, pass).Then(std::move(done));
 }
 
 void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration timeout,
                                  Done<kv::v1::OpenSnapshotResponse> done) {
-  const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("a snapshot");
-  if (!calls.ok()) return done(calls.status());
-  (*calls)->OpenSnapshot(timeout).Then(
+  txn_writer_.cross_shard().OpenSnapshot(timeout).Then(
       [map = router_.map(), done = std::move(done)](const absl::StatusOr<ClusterSnapshot>& snapshot) mutable {
         if (!snapshot.ok()) return done(AsReadError(snapshot.status()));
         kv::v1::OpenSnapshotResponse response;
@@ -356,35 +313,8 @@ void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration ti
       });
 }
 
-void BackupService::ReadBucket(const kv::v1::ReadBucketRequest& request, Duration timeout,
-                               Done<kv::v1::ReadBucketResponse> done) {
-  if (IsRangeMoment(request.moment())) return ReadRange(request, timeout, std::move(done));
-  if (request.bucket() >= kBuckets) return done(absl::InvalidArgumentError("there is no such bucket"));
-  const ShardMap map = router_.map();
-  const int position = map.PositionOf(map.ShardOfSlot(static_cast<uint16_t>(request.bucket() * kSlotsPerBucket)));
-  const absl::StatusOr<HeldBuckets> buckets =
-      BucketsOfMoment(router_, request.moment(), static_cast<uint32_t>(position));
-  if (!buckets.ok()) return done(buckets.status());
-  if (!buckets->Contains(request.bucket()))
-    return done(absl::InvalidArgumentError("the moment is that of another bucket's shard"));
-  ReadBucketPart read{request.moment(), static_cast<int>(request.bucket()), request.after()};
-  if (request.has_known_hash()) read.known_hash = request.known_hash();
-  router_.ReadPart(buckets->shard, std::move(read), timeout)
-      .Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
-        if (!part.ok()) return done(part.status());
-        kv::v1::ReadBucketResponse response;
-        response.set_more(part->more);
-        response.set_same(part->same);
-        // A leader of an earlier release does not set `next`.
-        response.set_last_key(part->next.empty() && !part->records.empty() ? part->records.back().key : part->next);
-        MoveKeysToResponse(*part, response);
-        done(std::move(response));
-      });
-}
-
 void BackupService::ReadShard(const kv::v1::ReadShardRequest& request, Duration timeout,
                               Done<kv::v1::ReadShardResponse> done) {
-  if (IsRangeMoment(request.moment())) return ReadRange(request, timeout, std::move(done));
   const absl::StatusOr<HeldBuckets> buckets =
       BucketsOfPass(router_, request.moment(), request.shard(), request.cursor());
   if (!buckets.ok()) return done(buckets.status());
@@ -409,7 +339,6 @@ void BackupService::ReadShard(const kv::v1::ReadShardRequest& request, Duration 
 
 void BackupService::HashShard(const kv::v1::HashShardRequest& request, Duration timeout,
                               Done<kv::v1::HashShardResponse> done) {
-  if (IsRangeMoment(request.moment())) return ReadRange(request, timeout, std::move(done));
   const absl::StatusOr<HeldBuckets> buckets =
       BucketsOfPass(router_, request.moment(), request.shard(), request.cursor());
   if (!buckets.ok()) return done(buckets.status());
@@ -446,7 +375,6 @@ void BackupService::RestoreKeys(const kv::v1::RestoreKeysRequest& request, Durat
 
 void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request, Duration timeout,
                                    Done<kv::v1::ReadSystemRowsResponse> done) {
-  if (IsRangeMoment(request.moment())) return ReadRange(request, timeout, std::move(done));
   const uint64_t view = request.moment();
   const absl::StatusOr<HeldBuckets> buckets = BucketsOfMoment(router_, view, request.shard());
   if (!buckets.ok()) return done(buckets.status());

@@ -22,7 +22,6 @@ class BackupService {
   void HoldShard(const kv::v1::HoldShardRequest& request, Duration timeout, Done<kv::v1::HoldShardResponse> done);
   void OpenSnapshot(const kv::v1::OpenSnapshotRequest& request, Duration timeout,
                     Done<kv::v1::OpenSnapshotResponse> done);
-  void ReadBucket(const kv::v1::ReadBucketRequest& request, Duration timeout, Done<kv::v1::ReadBucketResponse> done);
   void ReadShard(const kv::v1::ReadShardRequest& request, Duration timeout, Done<kv::v1::ReadShardResponse> done);
   void HashShard(const kv::v1::HashShardRequest& request, Duration timeout, Done<kv::v1::HashShardResponse> done);
   void RestoreKeys(const kv::v1::RestoreKeysRequest& request, Duration timeout, Done<kv::v1::RestoreKeysResponse> done);
@@ -32,7 +31,6 @@ class BackupService {
                          Done<kv::v1::RestoreSystemRowsResponse> done);
   void RaiseRevisions(const kv::v1::RaiseRevisionsRequest& request, Duration timeout,
                       Done<kv::v1::RaiseRevisionsResponse> done);
-  // PauseDelivery and ResumeDelivery are in durable/actors/delivery_pause.h.
   void RestoreActorRows(const kv::v1::RestoreActorRowsRequest& request, Duration timeout,
                         Done<kv::v1::RestoreActorRowsResponse> done);
   void TrackActorRestore(const kv::v1::TrackActorRestoreRequest& request, Duration timeout,
@@ -43,10 +41,6 @@ class BackupService {
   bool InUse() const { return activity_.IsRunning(router_.executor().Now()); }
 
  private:
-  // For a moment that spans several shards (range_backup.h).
-  template <typename Request, typename Response>
-  void ReadRange(const Request& request, Duration timeout, Done<Response> done);
-
   Cluster& cluster_;
   Router& router_;
   const TxnWriter& txn_writer_;

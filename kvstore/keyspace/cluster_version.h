@@ -100,6 +100,12 @@ inline constexpr uint32_t kFeedsVersion = 15;
 inline constexpr uint32_t kFingerprintVersion = 16;
 // The cluster map says whether a restore is unfinished, and which cluster a finished one has replaced.
 inline constexpr uint32_t kRestoreGuardVersion = 16;
+// Backups have format 8, which the previous release does not restore.
+inline constexpr uint32_t kBackupFormat8Version = 16;
+// A node serves only at the version of the previous release, or a later one. It first raises an older cluster to that
+// version (kvstore/placement/version_raise.h).
+inline constexpr uint32_t kOldestServingVersion = 15;
+inline constexpr char kPreviousRelease[] = "0.7";
 // The version at which new clusters start.
 inline constexpr uint32_t kNewestClusterVersion = 16;
 

@@ -70,45 +70,10 @@ class BucketReadsTest : public testing::TestWithParam<bool> {
     }
   }
 
-  static Rows ReadWholeBucket(StateView& view, int bucket, size_t max_bytes) {
-    Rows rows;
-    for (std::string after;;) {
-      const BucketPage page = ReadBucket(view, bucket, after, max_bytes).value();
-      for (const KeyRecord& row : page.records) rows.emplace_back(row.key, row.record);
-      if (!page.more) return rows;
-      EXPECT_GT(page.last_key, after);
-      if (page.last_key <= after) return rows;
-      after = page.last_key;
-    }
-  }
-
   const std::unique_ptr<rocksdb::Env> env_ = MachineWith(std::make_shared<ForgetfulFileSystem>());
   std::unique_ptr<StateStore> store_;
   std::map<int, Rows> expected_;
 };
-
-TEST_P(BucketReadsTest, ABucketIsExactInEveryLayout) {
-  InEveryLayout([&](StateView& view) {
-    for (const int bucket : kTestedBuckets) {
-      for (const size_t max_bytes : kPageSizes) {
-        EXPECT_EQ(ReadWholeBucket(view, bucket, max_bytes), expected_[bucket])
-            << "bucket " << bucket << " in pages of " << max_bytes;
-      }
-    }
-  });
-}
-
-TEST_P(BucketReadsTest, HashesDoNotDependOnTheLayout) {
-  InEveryLayout([&](StateView& view) {
-    for (const int bucket : kTestedBuckets) {
-      ContentHash hash;
-      for (const auto& [key, record] : expected_[bucket]) {
-        hash.Add(key, record.value, record.version, record.expires != 0);
-      }
-      EXPECT_EQ(HashBucket(view, bucket).value(), hash) << "bucket " << bucket;
-    }
-  });
-}
 
 TEST_P(BucketReadsTest, OnePassGivesEachBucketInOrderAndNoOtherRows) {
   InEveryLayout([&](StateView& view) {
@@ -124,17 +89,6 @@ TEST_P(BucketReadsTest, OnePassGivesEachBucketInOrderAndNoOtherRows) {
       EXPECT_EQ(found, expected_) << "in pages of " << max_bytes;
     }
   });
-}
-
-TEST_P(BucketReadsTest, FilteringOrderedRowsIsBounded) {
-  EXPECT_TRUE(HashBucket(*store_->OpenView(kState).value(), 1, /*max_filtered_bytes=*/1).value().has_value());
-  ASSERT_TRUE(store_->Apply(kState, ReadConversionStep(*store_, kState, 1 << 20).value()).ok());
-  const std::unique_ptr<StateView> view = store_->OpenView(kState).value();
-  const BucketPage page = ReadBucket(*view, 1, "", /*max_bytes=*/1).value();
-  EXPECT_TRUE(page.records.empty());
-  EXPECT_TRUE(page.more);
-  EXPECT_EQ(page.last_key, expected_[0].front().first);
-  EXPECT_FALSE(HashBucket(*view, 1, /*max_filtered_bytes=*/100).value().has_value());
 }
 
 INSTANTIATE_TEST_SUITE_P(Stores, BucketReadsTest, testing::Bool(),

@@ -11,6 +11,7 @@
 #include "actor/base/random.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "kvstore/keyspace/content_hash.h"
 #include "kvstore/storage/bucket_reads.h"
 #include "kvstore/storage/memory/memory_state_store.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_store.h"
@@ -248,26 +249,29 @@ TEST_P(StateStoreTest, WhatIsImportedIsThereAfterACrash) {
   EXPECT_THAT(*store_->States(), IsEmpty());
 }
 
-TEST_P(StateStoreTest, ABucketIsReadHashedAndReplacedByItself) {
+TEST_P(StateStoreTest, ABucketIsReplacedByItself) {
   ASSERT_TRUE(store_->Import(kOne, Everything(500)).ok());
   ASSERT_TRUE(store_->Import(kTwo, Everything(500)).ok());
   const int bucket = SlotOf("key7") / kSlotsPerBucket;
-  const auto hash = [&](StateId state, int of) { return HashBucket(**store_->OpenView(state), of)->value().hash; };
-  EXPECT_EQ(hash(kOne, bucket), hash(kTwo, bucket));
+  const auto keys = [&](StateId state) { return ReadUserKeys(**store_->OpenView(state), "", SIZE_MAX)->records; };
+  const auto hash = [&](StateId state) {
+    ContentHash sum;
+    for (const auto& each : keys(state)) sum.Add(each.key, each.record.value, each.record.version, /*ends=*/false);
+    return sum.hash;
+  };
+  EXPECT_EQ(hash(kOne), hash(kTwo));
   Apply(kTwo, {Put("key7", "another", 2)}, At(10));
-  EXPECT_NE(hash(kOne, bucket), hash(kTwo, bucket));
+  EXPECT_NE(hash(kOne), hash(kTwo));
   // The bucket is taken over from the first state, one record at a time.
-  const std::unique_ptr<StateView> view = *store_->OpenView(kOne);
-  for (BucketPage page{.more = true}; page.more;) {
-    const std::string from = PlaceOf(bucket, page.last_key);
-    page = *ReadBucket(*view, bucket, page.last_key, /*max_bytes=*/1);
-    StateChange change{.replaces = std::pair(from, page.more ? PlaceOf(bucket, page.last_key) : PlaceOf(bucket + 1))};
-    for (const KeyRecord& each : page.records) {
-      change.writes.push_back({each.key, each.record.value, each.record.version, each.record.expires});
-    }
+  std::string from = PlaceOf(bucket);
+  for (const KeyRecord& each : keys(kOne)) {
+    if (SlotOf(each.key) / kSlotsPerBucket != bucket) continue;
+    StateChange change{.replaces = std::pair(from, PlaceOf(bucket, each.key))};
+    change.writes.push_back({each.key, each.record.value, each.record.version, each.record.expires});
     ASSERT_TRUE(store_->Apply(kTwo, change).ok());
+    from = PlaceOf(bucket, each.key);
   }
-  for (int each = 0; each < kBuckets; ++each) EXPECT_EQ(hash(kOne, each), hash(kTwo, each)) << "bucket " << each;
+  EXPECT_EQ(hash(kOne), hash(kTwo));
 }
 
 constexpr SystemKind kAuth = SystemKind::kAuth;
@@ -303,7 +307,7 @@ TEST_P(StateStoreTest, SystemRowsAreApartFromKeysAndFromOtherKinds) {
   EXPECT_EQ(Scan(kOne, {.prefix = "a", .max_entries = 9, .max_bytes = 99, .kind = kAuth}), "a=1 ");
   EXPECT_EQ(Scan(kOne, {.max_entries = 9, .max_bytes = 99, .kind = kLaterKind}), "a=later ");
   EXPECT_EQ(store_->Stats({kOne})->approximate_keys, 1U);
-  EXPECT_EQ(HashBucket(**store_->OpenView(kOne), SlotOf("a") / kSlotsPerBucket)->value().keys, 1U);
+  EXPECT_THAT(ReadUserKeys(**store_->OpenView(kOne), "", SIZE_MAX)->records, testing::SizeIs(1));
   EXPECT_THAT(RowsInPieces(**store_->OpenView(kOne)), ElementsAre("0:a=key", "1:a=1", "1:b=2", "255:a=later"));
 }
 

@@ -89,7 +89,6 @@ struct WireFormat<ReadBucketPart> {
     out.set_view(read.view);
     out.set_bucket(static_cast<uint32_t>(read.bucket));
     out.set_after(read.after);
-    if (read.known_hash.has_value()) out.set_known_hash(*read.known_hash);
     if (read.system_rows_after.has_value()) out.set_system_rows_after(static_cast<uint32_t>(*read.system_rows_after));
     if (read.pass.has_value()) {
       Proto::Pass& pass = *out.mutable_pass();
@@ -102,7 +101,6 @@ struct WireFormat<ReadBucketPart> {
   static absl::StatusOr<ReadBucketPart> FromProto(Proto proto) {
     if (proto.bucket() >= kBuckets) return absl::InvalidArgumentError("there is no such bucket");
     ReadBucketPart read{proto.view(), static_cast<int>(proto.bucket()), std::move(*proto.mutable_after())};
-    if (proto.has_known_hash()) read.known_hash = proto.known_hash();
     if (absl::Status valid = shard_wire::CheckKind(proto.system_rows_after()); !valid.ok()) return valid;
     if (proto.has_system_rows_after()) read.system_rows_after = static_cast<SystemKind>(proto.system_rows_after());
     if (proto.has_pass()) {
@@ -126,13 +124,12 @@ struct WireFormat<BucketPart> {
     for (KeyRecord& record : part.records) shard_wire::ToProto(std::move(record), *out.add_entries());
     out.set_more(part.more);
     out.set_clock(part.clock);
-    out.set_same(part.same);
     out.set_next(std::move(part.next));
     out.mutable_hashes()->Add(part.hashes.begin(), part.hashes.end());
     return out;
   }
   static absl::StatusOr<BucketPart> FromProto(Proto proto) {
-    BucketPart part{.more = proto.more(), .clock = proto.clock(), .same = proto.same(), .next = proto.next()};
+    BucketPart part{.more = proto.more(), .clock = proto.clock(), .next = proto.next()};
     part.hashes.assign(proto.hashes().begin(), proto.hashes().end());
     for (internal::v1::ShardScanEntry& entry : *proto.mutable_entries())
       part.records.push_back(shard_wire::FromProto(entry));

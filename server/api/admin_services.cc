@@ -43,8 +43,6 @@ void ServeWhoAmI(const ApiCall& call, const std::string&) {
 
 void ServeImportEtcdUsers(const ApiCall& call, const auth::v1::ImportEtcdUsersRequest& request) {
   TroupeNode& node = call.backend.node;
-  const absl::Status supported = node.kv().router().CheckClusterVersion(kEtcdAuthVersion, "importing etcd's users");
-  if (!supported.ok()) return call.rpc->Finish(supported);
   const bool tls_required = call.backend.access.mode() == TlsMode::kRequired;
   etcd::SubmitUserImport(node.auth().service(), request, tls_required, TimeoutOf(call.rpc->timeout()),
                          FinishCall(call));

@@ -22,7 +22,6 @@
 #include "durable/messaging/rate_limiters.h"
 #include "durable/messaging/state_pools.h"
 #include "kvstore/admin/auto_splitter.h"
-#include "kvstore/admin/range_keeper.h"
 #include "kvstore/admin/verifier.h"
 #include "kvstore/etcd/admin/keyspace_count.h"
 #include "kvstore/etcd/admin/keyspace_warnings.h"
@@ -31,6 +30,7 @@
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/placement/controller.h"
 #include "kvstore/placement/placement.h"
+#include "kvstore/placement/version_raise.h"
 #include "kvstore/store/shard_wire.h"
 #include "kvstore/store/store.h"
 #include "kvstore/txn/txn_service.h"
@@ -41,6 +41,8 @@ namespace {
 
 // Time for a decommissioned node to save that it is, and to erase its last replicas.
 constexpr Duration kCleanUpTime = absl::Seconds(1);
+// The first step of version_raise.h lasts so many probe periods, and at least so many seconds.
+constexpr int kPeriodsToMeetPeers = 3;
 
 // The store has one listener, and several services need it.
 class ShardListeners final : public ShardListener {
@@ -75,8 +77,9 @@ class ShardListeners final : public ShardListener {
 };
 
 // The times that depend on the network keep their proportions to the period.
-swim::Config SwimConfigOf(const GossipSettings& gossip) {
-  swim::Config config{.version = kNewestClusterVersion};
+swim::Config SwimConfigOf(const Env& env) {
+  const GossipSettings& gossip = env.gossip;
+  swim::Config config{.version = env.gossiped_version};
   const double scale = absl::FDivDuration(gossip.period, config.probe_period);
   config.probe_period = gossip.period;
   config.probe_timeout *= scale;
@@ -100,13 +103,19 @@ int FoundingShardsOf(const Env& env, const ClusterMap& saved) {
   return bootstrapped ? static_cast<int>(replicas.size()) - 1 : env.shards;
 }
 
+bool IsUsable(const ClusterMap& saved) { return saved.epoch > 0 && saved.version >= kOldestServingVersion; }
+
+// A directory of a higher format belongs to a cluster that is new, or that an operator has finalized since.
+bool MustRaiseVersion(const Env& env, const ClusterMap& saved) {
+  return !IsUsable(saved) && env.format <= kOldestServingVersion && !env.disk.logs.Copies().empty();
+}
+
 // Whether the node must not serve before it has the map of a cluster that has formed.
 bool AwaitsMap(const Env& env, const ClusterMap& saved) {
-  if (saved.epoch > 0) return saved.awaited_nodes > 0;
-  const bool expects_nodes = env.placement.awaited_nodes > 0;
-  const bool empty = env.disk.logs.Copies().empty();
-  // A node that stopped between its admission and its first map still has format 5.
-  return env.format >= kScaleOutVersion ? expects_nodes || empty : expects_nodes && empty;
+  if (IsUsable(saved)) return saved.awaited_nodes > 0;
+  // Only a node that has just bootstrapped a cluster knows the shards without a map: it has them all.
+  const bool bootstraps_alone = saved.epoch == 0 && env.placement.awaited_nodes == 0 && !env.disk.logs.Copies().empty();
+  return !bootstraps_alone || MustRaiseVersion(env, saved);
 }
 
 TurnCounts CountTurns(const durable::TypeStatsTable& table) {
@@ -139,13 +148,16 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
 TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env& env,
                        const ClusterMap& saved)
     : system_(std::make_unique<ActorSystem>(env.executor)),
+      raise_(std::make_shared<VersionRaise>(MustRaiseVersion(env, saved))),
+      logs_(env.disk.logs),
       quarantine_(env.transport, facts),
       cluster_({.self = std::move(identity),
-                .seeds = std::move(seeds),
+                .seeds = seeds,
                 .refused = env.refused,
-                .swim = SwimConfigOf(env.gossip),
+                .swim = SwimConfigOf(env),
                 .random = env.random.Split("cluster"),
-                .is_storage_node = [this, storage = env.placement.storage] { return storage || has_replicas_; }},
+                .is_storage_node = [this, storage = env.placement.storage] { return storage || has_replicas_; },
+                .check_earlier_release = std::bind_front(&VersionRaise::OnEarlierRelease, raise_)},
                *system_, quarantine_, env.memory),
       refused_(env.refused),
       decommissioned_(env.decommissioned),
@@ -154,7 +166,6 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       routes_(cluster_, ShardMap::Founding(FoundingShardsOf(env, saved))),
       router_(cluster_, routes_, env.random.Split("router"), env.budget),
       has_copies_(!env.disk.logs.Copies().empty()),
-      is_member_(!cluster_.self().cluster_id.empty()),
       awaits_map_(AwaitsMap(env, saved)),
       kv_(router_),
       transactions_(std::make_unique<TxnService>(cluster_, router_, *clock_, env.random.Split("transactions"))),
@@ -193,15 +204,14 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   TraceService::Expose(cluster_);
   WorkerPools::Expose(cluster_);
   durable::TypeReporter::Expose(cluster_);
-  ExposeRangeKeeper(cluster_);
   cluster_service_.set_application_warnings(std::bind_front(&durable::FindTypeWarnings, std::ref(*virtual_actors_)));
   app_host_->registry().set_virtual_calls(&virtual_actors_->router());
   quarantine_.Attach(cluster_, env.probation, env.save_probation);
   cluster_.Start();
-  if (saved.epoch > 0) {
+  cluster_.RequireVersion(kOldestServingVersion);
+  if (IsUsable(saved)) {
     routes_.SetMap(saved);
-    // A replica divides before the map has its children.
-    for (const auto& [shard, replica] : env.disk.logs.Copies()) routes_.LearnShard(shard);
+    LearnShardsOnDisk();
   }
   transactions_->Start();
   watch_->Start();
@@ -239,8 +249,9 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                         .listener = listener,
                                         .cut_off = cut_off,
                                         .copy_rate = env.snapshot_rate,
-                                        .count_keyspace_keys = etcd::CountKeyspaceKeys});
-  StartPlacement(env, saved, leads_map);
+                                        .count_keyspace_keys = etcd::CountKeyspaceKeys,
+                                        .raise = raise_});
+  StartPlacement(env, IsUsable(saved) ? saved : ClusterMap(), /*knows_peers=*/!seeds.empty(), leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
   raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, terms, env.budget.raft_inbox_bytes);
   cluster_.Serve(Lane::kRaft, *raft_inbox_);
@@ -253,7 +264,6 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);
   (void)cluster_.Register(ReporterName(cluster_.self().name),
                           system_->Spawn<NodeReporter>(SpawnOptions{}, &cluster_, &kv_.stats(), std::move(facts)));
-  StartRangeKeeper(cluster_, router_);
   auth_.Start();
   StartMessaging(env.random.Split("messaging"));
 }
@@ -266,7 +276,8 @@ void TroupeNode::StartMessaging(Random random) {
   worker_pools_ = std::make_unique<WorkerPools>(cluster_, /*run=*/random.Next());
 }
 
-void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::shared_ptr<std::atomic<bool>> leads_map) {
+void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, bool knows_peers,
+                                std::shared_ptr<std::atomic<bool>> leads_map) {
   const NodeIdentity identity = cluster_.self();
   const NodeProfile self{
       .id = identity.id,
@@ -275,6 +286,8 @@ void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::sh
       .storage = env.placement.storage,
       .directory_format = env.format,
       .etcd = env.etcd_address.empty() ? EtcdAddresses() : EtcdAddresses{env.etcd_address, identity.address}};
+  const Duration time_to_meet_peers =
+      knows_peers ? kPeriodsToMeetPeers * std::max(env.gossip.period, absl::Seconds(1)) : absl::ZeroDuration();
   placement_ = system_->Spawn<Placement>(SpawnOptions{},
                                          PlacementHost{.cluster = cluster_,
                                                        .writer = env.disk.writer,
@@ -282,7 +295,10 @@ void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::sh
                                                        .beats = beats_,
                                                        .self = self,
                                                        .save_format = env.save_format,
-                                                       .take = [this](const ClusterMap& map) { OnMap(map); }},
+                                                       .take = [this](const ClusterMap& map) { OnMap(map); },
+                                                       .raise = raise_,
+                                                       .time_to_meet_peers = time_to_meet_peers,
+                                                       .refused = env.refused},
                                          saved);
   const ClusterSettings settings{static_cast<ShardId>(router_.map().founding()), env.placement.replication_factor,
                                  env.placement.awaited_nodes, env.placement.auto_split};
@@ -295,17 +311,23 @@ void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::sh
                      .beats = beats_,
                      .leads_map = std::move(leads_map),
                      .ask_shard = [this](ShardId shard, Duration timeout) { return router_.State(shard, timeout); },
-                     .ask_all_shards = [this](Duration timeout) { return router_.States(timeout); },
                      .known_shards = [this] { return router_.map(); },
                      .settings = settings,
                      .self = self,
                      .replace_after = env.placement.replace_after});
 }
 
+// A replica divides before the map has its children.
+void TroupeNode::LearnShardsOnDisk() {
+  for (const auto& [shard, replica] : logs_.Copies()) routes_.LearnShard(shard);
+}
+
+bool TroupeNode::raises_version() const { return !raise_->done(); }
+
 void TroupeNode::OnMap(const ClusterMap& map) {
   const bool first = !std::exchange(has_map_, true);
   const ClusterMap::Node* self = map.Find(cluster_.self().id);
-  const bool removed = self != nullptr && map.IsRemoved(*self);
+  const bool removed = self != nullptr && self->removed();
   if (removed && map.SuccessorOf(*self) != nullptr) {
     return refused_(absl::FailedPreconditionError(
         absl::StrCat("this directory is that of a former ", self->name,
@@ -318,9 +340,13 @@ void TroupeNode::OnMap(const ClusterMap& map) {
                      " was decommissioned\n  delete its directory; to add it to the cluster again, start it with "
                      "--join and an empty --data-dir")));
   }
-  if (map.version >= kScaleOutVersion) cluster_.RequireVersion(map.version);
+  cluster_.RequireVersion(map.version);
   has_replicas_ = self != nullptr && map.HasReplicas(*self);
   routes_.SetMap(map);
+  if (first) {
+    LearnShardsOnDisk();
+    raise_->OnMap();
+  }
   store_.Tell(CarryOutMap{map});
   if (!removed || std::exchange(removed_, true)) return;
   Executor& executor = system_->executor();
@@ -348,9 +374,9 @@ Future<void> TroupeNode::HandOver(Duration timeout) {
 }
 
 Future<void> TroupeNode::Ready(Duration timeout) {
-  if (awaits_map_) return placement_.Ask(AwaitMap{}, timeout);
-  if (has_copies_) return store_.Ask(AwaitStore{}, timeout);
-  return is_member_ ? cluster_.Joined(timeout) : placement_.Ask(AwaitMap{}, timeout);
+  if (awaits_map_ && !raises_version()) return placement_.Ask(AwaitMap{}, timeout);
+  // The store answers only after the version has been raised.
+  return has_copies_ ? store_.Ask(AwaitStore{}, timeout) : cluster_.Joined(timeout);
 }
 
 }  // namespace troupe

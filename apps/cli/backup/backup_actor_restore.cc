@@ -1,6 +1,5 @@
 #include "apps/cli/backup/backup_actor_restore.h"
 
-#include <algorithm>
 #include <cstddef>
 #include <span>
 #include <string>
@@ -11,8 +10,6 @@
 #include "apps/cli/backup/backup_actors.h"
 #include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/backup_system_rows.h"
-#include "durable/messaging/row_versions.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
@@ -43,15 +40,10 @@ absl::StatusOr<BackupApi::ActorRestoreMark> ReadActorRestoreMark(CommandCall cal
   return mark;
 }
 
-bool CannotHaveActors(const absl::Status& error) {
-  return absl::IsFailedPrecondition(error) || absl::IsUnimplemented(error);
-}
-
 }  // namespace
 
 absl::StatusOr<bool> HasPartOfActors(CommandCall call, const BackupManifest::Actors& actors, Patience& patience) {
   const absl::StatusOr<BackupApi::ActorRestoreMark> mark = ReadActorRestoreMark(call, patience);
-  if (CannotHaveActors(mark.status())) return false;
   if (!mark.ok()) return mark.status();
   return mark->backup == IdOfActorFiles(actors) && std::cmp_less(mark->steps, actors.files_size());
 }
@@ -68,30 +60,15 @@ absl::Status ActorRestore::VerifyFiles() {
     const auto rows = backup_.ReadSystemRows(file);
     if (!rows.ok()) return rows.status();
     digest_.Add(*rows);
-    for (const BackupApi::SystemRow& row : *rows) {
-      needed_version_ = std::max(needed_version_, VersionNeededByRow(row.kind, row.key, row.value));
-    }
     ++files_;
   }
   id_ = IdOfActorFiles(actors_);
   return absl::OkStatus();
 }
 
-absl::Status ActorRestore::CheckCluster(uint32_t cluster_version, bool again) {
+absl::Status ActorRestore::CheckCluster(bool again) {
   if (files_ == 0) return absl::OkStatus();
-  // A cluster that cannot have actors at all gets its own message below.
-  if (needed_version_ > kActorsVersion && cluster_version < needed_version_) {
-    return absl::AlreadyExistsError(absl::StrCat(
-        "the backup has actors, state pools or durable topics that need cluster version ", needed_version_,
-        "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or leave the actors out with "
-        "--skip-actors"));
-  }
   const absl::StatusOr<BackupApi::ActorRestoreMark> mark = ReadActorRestoreMark(call_, patience_);
-  if (CannotHaveActors(mark.status())) {
-    return absl::AlreadyExistsError(
-        "the backup has durable actors, which need cluster version 10; nothing was restored; upgrade all nodes and run "
-        "`troupe upgrade finalize`, or leave the actors out with --skip-actors");
-  }
   if (!mark.ok()) return mark.status();
   if (mark->backup != id_) return patience_.TryWithViews([&] { return CompareWithCluster(); });
   if (!again) {

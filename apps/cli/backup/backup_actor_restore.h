@@ -29,7 +29,7 @@ class ActorRestore {
   absl::Status VerifyFiles();
   // Finds out what is left to write, and changes nothing. Two sets of actors are never merged, since the messages
   // between them would not fit.
-  absl::Status CheckCluster(uint32_t cluster_version, bool again);
+  absl::Status CheckCluster(bool again);
   // Whether the backup has actors, and none is left to write.
   bool complete() const { return files_ != 0 && complete_files_ >= files_; }
   absl::Status Write();
@@ -55,7 +55,6 @@ class ActorRestore {
   ProgressLine& progress_;
   uint64_t id_ = 0;
   RowsDigest digest_;
-  uint32_t needed_version_ = 0;
   uint64_t files_ = 0;
   uint64_t complete_files_ = 0;
 };

@@ -1,10 +1,8 @@
 #include "apps/cli/backup/backup_actors.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "clients/cpp/internal/calls/backup_wire.h"
-#include "durable/messaging/row_versions.h"
 #include "kvstore/keyspace/system_kind.h"
 #include "troupe/kv/v1/backup.pb.h"
 
@@ -42,7 +40,6 @@ absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
     }
     if (stage == ActorRestoreStage::kKeyspaces && row.key.starts_with('e')) progress_.Add(1);
     if (row.key.starts_with('q')) ++actors_.queued_messages;
-    actors_.needed_version = std::max(actors_.needed_version, VersionNeededByRow(row.kind, row.key, row.value));
     one.Clear();
     AddSystemRows({&row, 1}, one);
     (void)one.AppendToString(&pending_);

@@ -32,7 +32,6 @@ struct ShardActors {
   std::multimap<ActorRestoreStage, BackupFile> files;
   uint64_t count = 0;
   uint64_t queued_messages = 0;
-  uint32_t needed_version = 0;  // the highest cluster version that a row needs
 };
 
 class ActorBackup {

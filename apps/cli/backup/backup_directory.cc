@@ -14,7 +14,7 @@
 namespace troupe {
 namespace {
 
-// Every release tolerates a leftover of this name, so it also serves for scratch files.
+// A leftover of this name is tolerated, so it also serves for scratch files.
 constexpr char kNewManifest[] = "MANIFEST.tmp";
 
 // OK if `cause` is.

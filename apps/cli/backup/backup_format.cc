@@ -15,7 +15,6 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "proto/json_mapping.h"
-#include "troupe/internal/v1/auth_rows.pb.h"
 
 namespace troupe {
 namespace {
@@ -23,15 +22,8 @@ namespace {
 constexpr char kBucketFileSuffix[] = ".keys";
 constexpr char kSystemFilePrefix[] = "system-";
 constexpr char kSystemFileSuffix[] = ".rows";
-constexpr uint32_t kFormatWithoutSystemRows = 1;
-constexpr uint32_t kFormatWithoutActors = 2;
-constexpr uint32_t kFormatWithActors = 3;
-constexpr uint32_t kFormatWithVersion11Rows = 4;
-constexpr uint32_t kFormatWithVersion12Rows = 5;
-constexpr uint32_t kFormatWithLargeBuckets = 5;
-constexpr uint32_t kFormatWithKeyspaces = 6;
-constexpr uint32_t kFormatWithVersion15Rows = 7;
-constexpr uint32_t kNewestBackupFormat = kFormatWithVersion15Rows;
+constexpr uint32_t kPreviousBackupFormat = 7;
+constexpr uint32_t kNewestBackupFormat = 8;
 constexpr size_t kChecksumDigits = 16;
 
 // Returns the JSON line of a manifest, once its checksum, syntax and depth are checked.
@@ -103,31 +95,11 @@ std::set<std::string> ListedFileNames(const BackupManifest& manifest) {
   return names;
 }
 
-bool IsRowOfEtcdUsers(const std::string& key, const std::string& value) {
-  internal::v1::UserRow user;
-  if (key.starts_with("{auth}user/")) return user.ParseFromString(value) && user.has_etcd();
-  constexpr std::string_view kRolePrefix = "{auth}role/";
-  const bool is_etcd_role = key.starts_with(kRolePrefix) && key.find('/', kRolePrefix.size()) != std::string::npos;
-  return is_etcd_role || key == kEtcdLoginRequiredKey;
+uint32_t BackupFormatAt(uint32_t cluster_version) {
+  return cluster_version >= kBackupFormat8Version ? kNewestBackupFormat : kPreviousBackupFormat;
 }
 
-uint32_t BackupFormatForRows(uint32_t needed_version) {
-  if (needed_version >= kEtcdAuthVersion) return kFormatWithVersion15Rows;
-  if (needed_version >= kRelease05Version) return kFormatWithVersion12Rows;
-  return needed_version > kActorsVersion ? kFormatWithVersion11Rows : kFormatWithActors;
-}
-
-absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest) {
-  const auto needs = [&](uint32_t format) { manifest.set_format(std::max(manifest.format(), format)); };
-  // Formats 3 to 5 were set for actors, and do not apply if there are none.
-  if (!manifest.has_actors() && manifest.format() < kFormatWithVersion15Rows) manifest.clear_format();
-  needs(kFormatWithoutSystemRows);
-  if (manifest.has_system_rows()) needs(kFormatWithoutActors);
-  if (manifest.has_actors()) needs(kFormatWithActors);
-  for (const BackupFile& bucket : manifest.buckets()) {
-    if (bucket.bytes() > kMaxBackupFileBytes) needs(kFormatWithLargeBuckets);
-  }
-  if (manifest.has_keyspaces()) needs(kFormatWithKeyspaces);
+absl::StatusOr<std::string> EncodeManifest(const BackupManifest& manifest) {
   const absl::StatusOr<std::string> json = MessageAsJson(manifest, {.defaults = false});
   if (!json.ok()) return absl::InternalError("the manifest cannot be written as JSON");
   return absl::StrCat(*json, "\n", HashText(ChecksumOf(*json)), "\n");

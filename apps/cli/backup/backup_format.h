@@ -42,7 +42,7 @@ inline constexpr char kBackupManifestName[] = "MANIFEST";
 inline constexpr char kBackupLockName[] = "LOCK";
 // A manifest that lists all buckets has about 200 kB, and each file of actors adds about 110 bytes.
 inline constexpr size_t kMaxBackupManifestBytes = 4 << 20;
-// For files of system rows, which are parsed whole. Before format 5, it is also the limit for files of keys.
+// For files of system rows, which are parsed whole.
 inline constexpr size_t kMaxBackupFileBytes = size_t{1} << 30;
 
 // 16 hex digits.
@@ -70,16 +70,14 @@ std::set<std::string> ListedFileNames(const BackupManifest& manifest);
 
 // The row that exists while etcd's authentication is enabled.
 inline constexpr char kEtcdLoginRequiredKey[] = "{auth}etcd";
-// Whether a row of the users needs kEtcdAuthVersion. An earlier release would leave etcd's port open, and give each
-// limited user its whole keyspace.
-bool IsRowOfEtcdUsers(const std::string& key, const std::string& value);
 
-// The format for system rows that need this cluster version. The manifest does not show that, so EncodeManifest keeps
-// such a format if the caller has set it.
-uint32_t BackupFormatForRows(uint32_t needed_version);
+// The format of a backup of a cluster at this version. The version bounds what the cluster's rows may hold, so a
+// release that reads the format restores the whole backup. Stored backups of formats 1 to 6 differ only in having fewer
+// kinds of files and rows, and are read in the same way.
+uint32_t BackupFormatAt(uint32_t cluster_version);
 
-// The contents of MANIFEST. It gets the lowest format that the backup allows, so that no release restores only a part.
-absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest);
+// The contents of MANIFEST.
+absl::StatusOr<std::string> EncodeManifest(const BackupManifest& manifest);
 // `path` is for messages.
 //   kFailedPrecondition: it is of a newer format.
 //   kDataLoss:           it is damaged, or beyond the limits of size and depth.

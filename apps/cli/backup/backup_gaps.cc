@@ -3,7 +3,6 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/output/progress_line.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -25,12 +24,10 @@ ExitCode BackupGaps::Check(const std::vector<std::string>& skipped_keyspaces) {
 }
 
 absl::Status BackupGaps::CheckRestore() {
-  if (cluster_version_ < kRestoreRecordVersion) return absl::OkStatus();
   ProgressLine progress(call_.print.console(), "backed up");
   const auto restore = Patience(call_, progress).Repeat([this](absl::Duration timeout) {
     return call_.api.backup().RecordRestore({}, 0, timeout);
   });
-  if (absl::IsUnimplemented(restore.status())) return absl::OkStatus();
   if (absl::IsDataLoss(restore.status())) {
     Add("the record of the cluster's latest restore is damaged, so this backup may lack data");
     return absl::OkStatus();

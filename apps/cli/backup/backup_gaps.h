@@ -17,8 +17,7 @@ namespace troupe {
 
 class BackupGaps {
  public:
-  BackupGaps(CommandCall call, uint32_t cluster_version, bool replaces_backup)
-      : call_(call), cluster_version_(cluster_version), replaces_backup_(replaces_backup) {}
+  BackupGaps(CommandCall call, bool replaces_backup) : call_(call), replaces_backup_(replaces_backup) {}
 
   // To be called before the snapshot, and again before the commit. Unless it returns kDone, it has printed why the
   // backup must stop.
@@ -31,7 +30,6 @@ class BackupGaps {
   void Add(const std::string& gap);
 
   const CommandCall call_;
-  const uint32_t cluster_version_;
   const bool replaces_backup_;
   std::optional<uint64_t> restore_id_;  // the cluster's latest restore, at the previous check
   std::set<std::string> gaps_;

@@ -59,7 +59,6 @@ TEST(BackupReaderTest, ATagOfOverAGigabyteIsBackedUpAndReadInParts) {
   const std::string value(1 << 20, 'v');
   const RepeatedKeyBackup backup(value, 1030);
   const BackupReader reader = backup.Open();
-  EXPECT_EQ(reader.manifest().format(), 5U) << "release 0.4 would call the file damaged";
   int parts = 0;
   const auto take = [&](const BackupReader::Keys& keys) {
     EXPECT_TRUE(keys.size() == 1 && keys[0].value == value);

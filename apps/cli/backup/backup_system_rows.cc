@@ -52,7 +52,7 @@ absl::Status HoldEachShard(BackupApi& api, Patience& patience,
                            const std::function<absl::Status(uint32_t, const BackupApi::HeldShard&)>& visit) {
   for (ShardWalk walk; !walk.done();) {
     const uint32_t shard = walk.position();
-    const auto held = api.HoldLiveShard(shard, patience.left());
+    const auto held = api.HoldShard(shard, patience.left());
     if (!held.ok()) return held.status();
     const absl::StatusOr<bool> is_next = walk.Advance(held->first_bucket, held->last_bucket);
     absl::Status visited = is_next.value_or(false) ? visit(shard, *held) : is_next.status();

@@ -36,10 +36,8 @@ std::vector<std::span<const BackupApi::SystemRow>> SplitIntoBatches(std::span<co
 
 // Writes the rows of each hash tag in one atomic write, if they fit. Rows that the cluster already has are skipped, so
 // the call can be repeated. Two sets of users are never merged, since the result could grant more than either.
-//   kAlreadyExists:      the cluster has different rows under one of the tags; nothing was written.
-//   kFailedPrecondition: the cluster version is too low; nothing was written.
-//   kUnimplemented:      the node runs an earlier release; nothing was written.
-//   kAborted:            rows appeared meanwhile; call again.
+//   kAlreadyExists: the cluster has different rows under one of the tags; nothing was written.
+//   kAborted:       rows appeared meanwhile; call again.
 absl::Status RestoreSystemRows(BackupApi& api, const std::vector<BackupApi::SystemRow>& rows, Patience& patience);
 
 }  // namespace troupe

@@ -6,11 +6,9 @@
 #include <stop_token>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/backup/backup_cut.h"
 #include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/view_keeper.h"
 #include "clients/cpp/internal/calls/backup_wire.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/slots.h"
 #include "support/text.h"
 #include "troupe/internal/v1/etcd_rows.pb.h"
@@ -34,12 +32,12 @@ bool HaveAllBuckets(const std::vector<BackupApi::HeldShard>& views) {
 }  // namespace
 
 absl::Status ClusterBackup::AddTo(BackupManifest& manifest) {
-  absl::Status status =
-      CopyViews([this](absl::Duration timeout) { return OpenSnapshot(timeout); }, &ClusterBackup::CopyAll);
-  if (!point_in_time_ && (absl::IsUnimplemented(status) || absl::IsFailedPrecondition(status))) {
-    status = CopyWithoutSnapshot();
-  }
-  if (!status.ok()) return status;
+  if (absl::Status copied = CopySnapshot(); !copied.ok()) return copied;
+  // The version is read after the snapshot, because an upgrade may have been finalized since the command began.
+  const auto cluster =
+      Patience(call_, progress_).Repeat([this](absl::Duration left) { return call_.api.GetStatus(left); });
+  if (!cluster.ok()) return cluster.status();
+  manifest.set_format(BackupFormatAt(cluster->cluster_version));
   for (uint32_t id = 0; id < shards_.size(); ++id) {
     const CopiedShard& copied = shards_[id];
     BackupManifest::Shard& shard = *manifest.add_shards();
@@ -67,51 +65,22 @@ absl::StatusOr<ClusterBackup::Views> ClusterBackup::OpenSnapshot(absl::Duration 
   if (absl::IsUnknown(views.status())) return absl::AbortedError(views.status().message());
   if (!views.ok()) return views;
   if (!HaveAllBuckets(*views)) return absl::InternalError("the node's snapshot does not have all shards");
-  // Shards may have split since the backup began.
   shards_.assign(views->size(), {});
-  point_in_time_ = true;
   return views;
 }
 
-absl::Status ClusterBackup::CopyWithoutSnapshot() {
-  BackupApi& api = call_.api.backup();
-  progress_.Count("key", "keys");
-  absl::Status copied = ForEachShard([&](uint32_t shard, Patience& patience) {
-    return patience.TryWithViews([&] {
-      const absl::StatusOr<BackupApi::HeldShard> held = api.HoldShard(shard, patience.left());
-      if (!held.ok()) return held.status();
-      // A node that had no cluster map yet has reported its own default as the number of shards.
-      if (shard + 1 == shards_.size() && held->last_bucket + 1 != kBuckets) {
-        return absl::InternalError("the cluster has more shards than the node reported while it joined; try again");
-      }
-      return CopyKeysAndUsers(shard, *held, patience);
-    });
-  });
-  // Views without any actor are consistent as they are, so a cluster that has none is never paused.
-  const auto has_actors = [](const CopiedShard& shard) { return shard.users.has_actors; };
-  if (!copied.ok() || std::ranges::none_of(shards_, has_actors)) return copied;
-  return CopyViews(
-      [&](absl::Duration timeout) { return OpenActorCut(api, static_cast<uint32_t>(shards_.size()), timeout); },
-      &ClusterBackup::CopyActors);
-}
-
-absl::Status ClusterBackup::CopyViews(const OpenViews& open, CopyView copy) {
+absl::Status ClusterBackup::CopySnapshot() {
   for (int attempt = 1;; ++attempt) {
     absl::StatusOr<Views> views;
     Patience opening(call_, progress_);
     absl::Status status = opening.Try([&] {
-      views = open(opening.left());
+      views = OpenSnapshot(opening.left());
       return views.status();
     });
     if (!status.ok()) return status;
     actor_files_ = 0;
     progress_.Count("key or actor", "keys and actors");
-    ViewKeeper keeper(call_.api.backup(), *views);
-    status = ForEachShard([&](uint32_t shard, Patience& patience) {
-      absl::Status copied = (this->*copy)(shard, (*views)[shard], patience);
-      keeper.Drop(shard);
-      return copied;
-    });
+    status = CopyShards(*views);
     if (!absl::IsAborted(status) || attempt == Patience::kMaxAttempts) return status;
     call_.print.Note(
         absl::StrCat("note: ", std::exchange(failed_shard_, ""), " has lost its snapshot; taking another"));
@@ -123,11 +92,13 @@ absl::Status ClusterBackup::CopyViews(const OpenViews& open, CopyView copy) {
   }
 }
 
-absl::Status ClusterBackup::ForEachShard(const std::function<absl::Status(uint32_t, Patience&)>& copy) {
+absl::Status ClusterBackup::CopyShards(const Views& views) {
+  ViewKeeper keeper(call_.api.backup(), views);
   std::stop_source failed;
   const auto call = [&](size_t shard) {
     Patience patience(call_, progress_, failed.get_token());
-    absl::Status status = copy(static_cast<uint32_t>(shard), patience);
+    absl::Status status = CopyShard(static_cast<uint32_t>(shard), views[shard], patience);
+    keeper.Drop(static_cast<uint32_t>(shard));
     if (status.ok() || !failed.request_stop()) return absl::OkStatus();
     // The errors of local files and of the pipe have this code.
     if (!absl::IsInternal(status)) failed_shard_ = absl::StrCat("shard ", shard);
@@ -136,20 +107,14 @@ absl::Status ClusterBackup::ForEachShard(const std::function<absl::Status(uint32
   return CallInParallel(shards_.size(), call, kShardsAtOnce);
 }
 
-absl::Status ClusterBackup::CopyAll(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience) {
-  const absl::Status copied = CopyKeysAndUsers(shard, held, patience);
-  return copied.ok() && shards_[shard].users.has_actors ? CopyActors(shard, held, patience) : copied;
-}
-
-absl::Status ClusterBackup::CopyKeysAndUsers(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience) {
+absl::Status ClusterBackup::CopyShard(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience) {
   BackupApi& api = call_.api.backup();
-  // First, because nothing renews the view of an older cluster while the files are written.
   absl::StatusOr<ShardUsers> users = ReadUserRows(api, shard, held, patience);
   if (!users.ok()) return users.status();
   absl::StatusOr<ShardKeys> keys = ShardBackup({api, writer_, reusable_, progress_}, shard, held, patience).Run();
   if (!keys.ok()) return keys.status();
   shards_[shard] = {held.revision, *std::move(keys), *std::move(users), {}};
-  return absl::OkStatus();
+  return shards_[shard].users.has_actors ? CopyActors(shard, held, patience) : absl::OkStatus();
 }
 
 absl::Status ClusterBackup::CopyActors(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience) {
@@ -162,7 +127,6 @@ absl::Status ClusterBackup::CopyActors(uint32_t shard, const BackupApi::HeldShar
   absl::StatusOr<ShardActors> actors = std::move(backup).Finish();
   if (!actors.ok()) return actors.status();
   shards_[shard].actors = *std::move(actors);
-  shards_[shard].revision = held.revision;
   return absl::OkStatus();
 }
 
@@ -199,9 +163,6 @@ absl::Status ClusterBackup::AddUsersTo(BackupManifest& manifest) {
   kv::v1::RestoreSystemRowsRequest all;
   for (const CopiedShard& shard : shards_) AddSystemRows(shard.users.rows, all);
   if (all.rows().empty()) return absl::OkStatus();
-  if (std::ranges::any_of(all.rows(), [](const auto& row) { return IsRowOfEtcdUsers(row.key(), row.value()); })) {
-    manifest.set_format(std::max(manifest.format(), BackupFormatForRows(kEtcdAuthVersion)));
-  }
   const absl::StatusOr<BackupFile> written =
       writer_.WriteSystemRows(all.SerializeAsString(), static_cast<uint64_t>(all.rows_size()));
   if (written.ok()) *manifest.mutable_system_rows() = *written;
@@ -214,7 +175,6 @@ void ClusterBackup::AddActorsTo(BackupManifest& manifest) const {
   for (const CopiedShard& shard : shards_) {
     actors.set_count(actors.count() + shard.actors.count);
     actors.set_queued_messages(actors.queued_messages() + shard.actors.queued_messages);
-    manifest.set_format(std::max(manifest.format(), BackupFormatForRows(shard.actors.needed_version)));
     for (const auto& [stage, entry] : shard.actors.files) {
       if (stage != ActorRestoreStage::kKeyspaces) files.emplace(stage, &entry);
     }

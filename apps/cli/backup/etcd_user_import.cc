@@ -3,7 +3,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "clients/cpp/auth_api.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -68,13 +67,6 @@ absl::Status ImportEtcdUsers(CommandCall call, const etcd::SnapshotSummary& snap
   const bool has_any = snapshot.users.count + snapshot.roles.count > 0;
   if (!has_any || call.invocation.Has("--skip-users")) return LeaveOutEtcdUsers(call, snapshot);
   Patience& patience = keyspace.patience();
-  const auto cluster = patience.Repeat([&](absl::Duration left) { return call.api.GetStatus(left); });
-  if (!cluster.ok()) return cluster.status();
-  const absl::Status supported = RequireVersion(cluster->cluster_version, kEtcdAuthVersion, "importing etcd's users");
-  if (!supported.ok()) {
-    call.print.Note(absl::StrCat("note: ", supported.message()));
-    return LeaveOutEtcdUsers(call, snapshot);
-  }
   if (!snapshot.has_all_users_and_roles()) {
     return absl::OutOfRangeError(
         "the snapshot has more users and roles than a cluster takes; nothing was imported; remove some, or add "

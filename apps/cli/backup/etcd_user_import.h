@@ -13,7 +13,7 @@ namespace troupe {
 absl::Status LeaveOutEtcdUsers(CommandCall call, const etcd::SnapshotSummary& snapshot);
 
 // Creates the keyspace, and then imports its users and roles, so that they are in force before it opens. A refusal
-// comes before anything is written. With --skip-users, or below kEtcdAuthVersion, it leaves them out as above.
+// comes before anything is written. With --skip-users, it leaves them out as above.
 absl::Status ImportEtcdUsers(CommandCall call, const etcd::SnapshotSummary& snapshot, KeyspaceImport& keyspace);
 
 }  // namespace troupe

@@ -3,7 +3,6 @@
 #define TROUPE_APPS_CLI_BACKUP_KEY_RESTORE_H_
 
 #include <cstddef>
-#include <cstdint>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -17,15 +16,14 @@ namespace troupe {
 
 class KeyRestore {
  public:
-  KeyRestore(CommandCall call, ProgressLine& progress, bool cluster_had_keys, uint32_t cluster_version)
-      : call_(call), progress_(progress), cluster_had_keys_(cluster_had_keys), cluster_version_(cluster_version) {}
+  KeyRestore(CommandCall call, ProgressLine& progress, bool cluster_had_keys)
+      : call_(call), progress_(progress), cluster_had_keys_(cluster_had_keys) {}
 
   // The revisions must have been raised. Retries transient errors. kDataLoss: a file is damaged.
   absl::Status Write(const BackupReader& backup);
   const BackupApi::RestoredKeys& counts() const { return counts_; }
 
  private:
-  absl::Status AddMissing(BackupReader::Keys keys);
   absl::Status Add(BackupReader::Keys keys);
   absl::Status Flush();
   void Count(size_t sent, BackupApi::RestoredKeys result);
@@ -33,7 +31,6 @@ class KeyRestore {
   const CommandCall call_;
   ProgressLine& progress_;
   const bool cluster_had_keys_;
-  const uint32_t cluster_version_;
   BackupApi::RestoredKeys counts_;
   CallWindow window_;
   std::vector<BackupReader::Keys> batches_;

@@ -3,17 +3,12 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/keys/run_keyspace.h"
 #include "clients/cpp/internal/calls/keyspace_calls.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
 
 absl::Status KeyspaceImport::WriteLeases(const etcd::LeaseTtls& leases) {
-  if (leases.empty()) return absl::OkStatus();
-  // A node of release 0.5 would ignore them, and keep their keys forever.
-  const auto cluster = patience_.Repeat([&](absl::Duration left) { return call_.api.GetStatus(left); });
-  if (!cluster.ok()) return cluster.status();
-  absl::Status status = RequireVersion(cluster->cluster_version, kLeaseImportVersion, "importing leases");
+  absl::Status status;
   for (auto next = leases.begin(); status.ok() && next != leases.end();) {
     keyspace::v1::LoadKeyspaceRequest request;
     for (; next != leases.end() && std::cmp_less(request.leases_size(), kMaxBatchKeys); ++next) {

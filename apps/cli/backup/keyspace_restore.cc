@@ -10,7 +10,6 @@
 #include "apps/cli/commands/keys/run_keyspace.h"
 #include "clients/cpp/internal/calls/keyspace_calls.h"
 #include "kvstore/etcd/model/limits.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/slots.h"
 #include "support/text.h"
@@ -31,8 +30,8 @@ uint64_t CreationIdOf(const BackupApi::SystemRow& head) {
 // No cluster knows which revisions an earlier restore of this keyspace has used, and a watcher that resumed at one of
 // them would miss events. So the floor is a time, in steps that are shorter than a write takes on average.
 //
-// Lua's JSON encoder keeps 14 digits, which steps of 10 microseconds since 2026 fill in 2057. A keyspace that is beyond
-// them, because release 0.5 has restored it, stays with that release's floor.
+// Lua's JSON encoder keeps 14 digits, which steps of 10 microseconds since 2026 fill in 2057. A stored keyspace that
+// release 0.5 has restored is beyond them already, because its floor was the time in microseconds, and so keeps that.
 int64_t RevisionFloor(int64_t known_revision) {
   constexpr int64_t kFifteenDigits = 100'000'000'000'000;
   const absl::Time now = absl::Now(), epoch = absl::FromCivil(absl::CivilYear(2026), absl::UTCTimeZone());
@@ -68,20 +67,12 @@ absl::Status KeyspaceRestore::VerifyFiles() {
   return absl::OkStatus();
 }
 
-absl::Status KeyspaceRestore::CheckCluster(uint32_t cluster_version, bool again) {
+absl::Status KeyspaceRestore::CheckCluster(bool again) {
   if (heads_.empty()) return absl::OkStatus();
   const bool may_skip = !call_.invocation.Has("--keyspace");
-  if (cluster_version < kKeyspacesVersion) {
-    return absl::AlreadyExistsError(
-        absl::StrCat("the backup has etcd keyspaces, which need cluster version ", kKeyspacesVersion,
-                     "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`",
-                     may_skip ? ", or use --skip-keyspaces" : ""));
-  }
   if (call_.invocation.NumberOf("--above-revision", 0) > uint64_t{etcd::kMaxLoadedRevision})
     return absl::AlreadyExistsError("--above-revision is at most 2^62 for keyspaces; nothing was restored");
-  if (call_.invocation.Has("--replace")) {
-    return RequireVersion(cluster_version, kKeyspaceReplacementVersion, "--replace");
-  }
+  if (call_.invocation.Has("--replace")) return absl::OkStatus();
   const auto existing = patience_.Repeat([&](absl::Duration timeout) { return call_.keyspaces->List("", timeout); });
   if (!existing.ok()) return existing.status();
   for (const keyspace::v1::Keyspace& info : *existing) {
@@ -90,9 +81,7 @@ absl::Status KeyspaceRestore::CheckCluster(uint32_t cluster_version, bool again)
     if (info.creation_id() != CreationIdOf(head->second) || info.state() == keyspace::v1::Keyspace::DELETING) {
       return absl::AlreadyExistsError(absl::StrCat(
           "the cluster has its own keyspace ", info.name(), "; nothing was restored; restore into a new cluster, ",
-          may_skip ? "keep the keyspace with --skip-keyspaces, " : "", "or discard its keys with ",
-          cluster_version < kKeyspaceReplacementVersion ? "`troupe keyspace delete " + info.name() + "`"
-                                                        : "--replace"));
+          may_skip ? "keep the keyspace with --skip-keyspaces, " : "", "or discard its keys with --replace"));
     }
     if (!again) {
       return absl::AlreadyExistsError(absl::StrCat(

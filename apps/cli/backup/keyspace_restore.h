@@ -29,7 +29,7 @@ class KeyspaceRestore {
   // Finds the keyspaces that the command's flags select. kDataLoss: a file is damaged. kNotFound: the backup lacks one.
   absl::Status VerifyFiles();
   // Finds out what is left to write, and changes nothing.
-  absl::Status CheckCluster(uint32_t cluster_version, bool again);
+  absl::Status CheckCluster(bool again);
   // Takes the names, so that no client finds an empty `default` or creates it.
   absl::Status CreateClosed();
   absl::Status WriteAndOpen();

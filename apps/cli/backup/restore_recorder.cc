@@ -55,12 +55,9 @@ absl::StatusOr<bool> AbandonRestore(CommandCall call, Patience& patience) {
 }
 
 absl::Status RestoreRecorder::CheckCluster(const KvApi::ClusterStatus& cluster, bool has_keys) {
-  BackupApi::RestoreRecord last;
-  if (cluster.cluster_version >= kRestoreRecordVersion) {
-    const absl::StatusOr<BackupApi::RestoreRecord> read = Exchange({});
-    if (!read.ok() && !absl::IsUnimplemented(read.status())) return read.status();
-    last = read.value_or(last);
-  }
+  const absl::StatusOr<BackupApi::RestoreRecord> read = Exchange({});
+  if (!read.ok()) return read.status();
+  const BackupApi::RestoreRecord& last = *read;
   can_close_ = cluster.cluster_version >= kRestoreGuardVersion;
   is_own_backup_ = cluster.cluster_id == manifest_.cluster_id();
   // A cluster without keys may be in use for its actors or keyspaces.
@@ -100,7 +97,6 @@ absl::Status RestoreRecorder::Begin() {
 }
 
 absl::Status RestoreRecorder::Store(bool finished) {
-  if (!recorded_id_.has_value()) return absl::OkStatus();
   const uint64_t id = IdOfBackup(manifest_);
   const absl::StatusOr<BackupApi::RestoreRecord> stored = Exchange({id, DescribeBackup(manifest_), finished});
   if (!stored.ok() || stored->id == id) return stored.status();
@@ -111,7 +107,7 @@ absl::Status RestoreRecorder::Store(bool finished) {
 absl::StatusOr<BackupApi::RestoreRecord> RestoreRecorder::Exchange(const BackupApi::RestoreRecord& record) {
   absl::StatusOr<BackupApi::RestoreRecord> stored;
   const absl::Status status = patience_.Try([&] {
-    stored = call_.api.backup().RecordRestore(record, recorded_id_.value_or(0), patience_.left());
+    stored = call_.api.backup().RecordRestore(record, recorded_id_, patience_.left());
     return stored.status();
   });
   if (status.ok()) recorded_id_ = stored->id;

@@ -1,5 +1,5 @@
 // Records in the cluster which backup is being restored. `status` then names an unfinished restore, and --again cannot
-// resume it with another backup. A cluster below version 12 has no such record.
+// resume it with another backup.
 //
 // It also closes a new cluster to applications until the restore has finished, and then names the backup's cluster as
 // the one whose clients may move here. Both need cluster version 16.
@@ -7,7 +7,6 @@
 #define TROUPE_APPS_CLI_BACKUP_RESTORE_RECORDER_H_
 
 #include <cstdint>
-#include <optional>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -40,7 +39,7 @@ class RestoreRecorder {
   const CommandCall call_;
   const BackupManifest& manifest_;
   Patience& patience_;
-  std::optional<uint64_t> recorded_id_;  // as last seen; none if the cluster cannot have a record
+  uint64_t recorded_id_ = 0;  // as last seen
   bool may_mix_ = false;
   bool can_close_ = false;  // whether the cluster's version allows it
   bool in_use_ = false;     // whether applications may depend on the cluster already

@@ -94,7 +94,7 @@ absl::Status RestoreSpace::Reserve(Patience& patience) {
     call_.print.Note(absl::StrCat("note: the backup may not fit: ", shortage, "; restoring anyway"));
   } else if (status.ok()) {
     renewals_ = StartPeriodicThread(kSpaceRenewalInterval, [this](const std::stop_token&) { Renew(); });
-  } else if (!absl::IsUnimplemented(status)) {
+  } else {
     call_.print.Note("note: restoring without reserving disk space: " + Harmless(std::string(status.message())));
   }
   return absl::OkStatus();

@@ -20,7 +20,7 @@
 
 namespace troupe {
 
-// The disk space of one replica of the cluster's data, without the history of watches. 0 from older nodes.
+// The disk space of one replica of the cluster's data, without the history of watches.
 absl::StatusOr<uint64_t> StoredBytesOfCluster(KvApi& api, absl::Duration timeout);
 
 // Holds the reservation, and renews it in the background, until it is destroyed.

@@ -121,7 +121,7 @@ Command DefineExport() {
               "An export leaves out keys that are attached to a lease. It also leaves out etcd keyspaces; use\n"
               "backup for those.\n\n"
               "Without --snapshot, an export may include some concurrent writes and miss others. With\n"
-              "--snapshot, it shows one point in time, but needs cluster version 11 and cannot be resumed.",
+              "--snapshot, it shows one point in time, but cannot be resumed.",
           .examples = "export >keys.jsonl\nexport user: --snapshot >users.jsonl"};
 }
 

@@ -4,8 +4,6 @@
 #include <cstddef>
 #include <utility>
 
-#include "absl/strings/numbers.h"
-
 namespace troupe {
 namespace {
 
@@ -17,14 +15,8 @@ constexpr size_t kMinSpoolBytes = 1 << 20;
 
 absl::StatusOr<ShardKeys> ShardBackup::Run() && {
   if (held_.moment == 0) return ShardKeys();
-  absl::Status copied = CopyInOnePass();
-  if (absl::IsUnimplemented(copied) || absl::IsFailedPrecondition(copied)) copied = CopyEachBucket();
-  if (!copied.ok()) return copied;
+  if (absl::Status copied = CopyInOnePass(); !copied.ok()) return copied;
   return std::move(keys_);
-}
-
-BackupSpool ShardBackup::NewSpool() const {
-  return {shared_.writer, std::max(kMinSpoolBytes, BucketCount() * kSpoolBytesPerBucket)};
 }
 
 absl::Status ShardBackup::CopyInOnePass() {
@@ -32,7 +24,7 @@ absl::Status ShardBackup::CopyInOnePass() {
   if (!unchanged.ok()) return unchanged.status();
   if (unchanged->size() == BucketCount()) return absl::OkStatus();
   BackupApi::ShardQuery query{.shard = shard_, .moment = held_.moment, .skip_buckets = *std::move(unchanged)};
-  BackupSpool spool = NewSpool();
+  BackupSpool spool(shared_.writer, std::max(kMinSpoolBytes, BucketCount() * kSpoolBytesPerBucket));
   do {
     auto part = patience_.ReadView([&](absl::Duration timeout) { return shared_.api.ReadShard(query, timeout); });
     if (!part.ok()) return part.status();
@@ -66,31 +58,6 @@ absl::StatusOr<std::vector<uint32_t>> ShardBackup::FindUnchangedBuckets() {
     if (same || hash == 0) unchanged.push_back(bucket);
   }
   return unchanged;
-}
-
-absl::Status ShardBackup::CopyEachBucket() {
-  keys_ = {};
-  BackupSpool spool = NewSpool();
-  for (uint32_t bucket = held_.first_bucket; bucket <= held_.last_bucket; ++bucket) {
-    BackupApi::PartQuery query{.bucket = bucket, .moment = held_.moment};
-    const auto previous = shared_.reusable.find(bucket);
-    uint64_t hash = 0;
-    if (previous != shared_.reusable.end() && absl::SimpleHexAtoi(previous->second.content_hash(), &hash)) {
-      query.known_hash = hash;
-    }
-    for (bool more = true; more;) {
-      const auto part =
-          patience_.ReadView([&](absl::Duration timeout) { return shared_.api.ReadBucket(query, timeout); });
-      if (!part.ok()) return part.status();
-      if (absl::Status added = spool.Add(part->keys); !added.ok()) return added;
-      shared_.progress.Add(part->keys.size());
-      keys_.leased_keys += part->leased_keys;
-      if (part->same && query.known_hash.has_value()) Reuse(previous->second);
-      more = part->more;
-      query.after = part->last_key;
-    }
-  }
-  return WriteBuckets(spool);
 }
 
 void ShardBackup::Reuse(const BackupFile& bucket) {

@@ -42,12 +42,9 @@ class ShardBackup {
 
  private:
   uint32_t BucketCount() const { return held_.last_bucket - held_.first_bucket + 1; }
-  BackupSpool NewSpool() const;
   absl::Status CopyInOnePass();
   // The buckets that need not be read, ascending: those that are unchanged or empty.
   absl::StatusOr<std::vector<uint32_t>> FindUnchangedBuckets();
-  // For clusters below version 9.
-  absl::Status CopyEachBucket();
   void Reuse(const BackupFile& bucket);
   absl::Status WriteBuckets(BackupSpool& spool);
 

@@ -98,7 +98,7 @@ TEST(LruTableTest, OnlyATableAboveItsShareIsOverBudget) {
   EXPECT_EQ(memory.used, small.bytes());
 }
 
-TEST(JournalRowsTest, SmallEventsShareRowsThatAreNoEventsToAnOlderRelease) {
+TEST(JournalRowsTest, SmallEventsShareRowsThatCannotBeMistakenForEvents) {
   google::protobuf::RepeatedPtrField<actor::v1::Event> events;
   for (const size_t bytes : {0, 1, 1, 1, 100'000, 1, 1}) {
     actor::v1::Event& event = *events.Add();

@@ -4,7 +4,6 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/reserved_types.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 
@@ -16,7 +15,7 @@ void ActorRecord::Load(pb::ActorHead head, uint64_t version) {
 
 // No stored counter would do, because a restore or a recovery sets it back.
 void ActorRecord::AssignId(pb::QueuedMessage& message, const std::string& target) {
-  if (!message.id().empty() || settings().cluster_version < kMessageIdsVersion) return;
+  if (!message.id().empty()) return;
   message.set_id(FormatMessageId(ShortNameOf(target).value_or(target), owner_.token, ++owner_.last_number));
 }
 

@@ -27,7 +27,6 @@ class CommitQueue {
   struct Waiter {
     Reply<actor::v1::Reply> reply;
     CallResult result;
-    std::shared_ptr<void> hold;  // kept until the reply
     bool handler_may_have_run = false;
   };
 

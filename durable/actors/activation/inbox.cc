@@ -14,7 +14,6 @@
 #include "durable/actors/activation/request_outcomes.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/retry_policy.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
@@ -80,8 +79,6 @@ void Inbox::Load(std::vector<pb::QueuedMessage> messages, bool in_process) {
   committed_ = committing_ = Current();
 }
 
-bool Inbox::can_overflow() const { return record_.settings().cluster_version >= kInboxOverflowVersion; }
-
 bool Inbox::full() const {
   return queue_.status().size() >= record_.settings().queue_limit ||
          queue_.bytes() + record_.head().overflow().bytes() >= kMaxQueueBytes;
@@ -90,7 +87,7 @@ bool Inbox::full() const {
 void Inbox::Push(pb::QueuedMessage message) {
   record_.AssignId(message, record_.name());
   // While the overflow has messages, a new one must follow them even if memory has space, or it would run before them.
-  if (!overflow_.empty() || (queue_.full() && can_overflow())) {
+  if (!overflow_.empty() || queue_.full()) {
     overflow_.Push(std::move(message));
   } else {
     queue_.Push(std::move(message));
@@ -132,10 +129,9 @@ absl::Status Inbox::AdmitMessages(uint32_t capacity) {
                                                            queue_.status().size(), " messages: retry later"));
 }
 
-// Actors that send in a cycle would deadlock if a full inbox refused them. So where an inbox can overflow, it refuses
+// Actors that send in a cycle would deadlock if a full inbox refused them. So an inbox overflows, and refuses
 // deliveries only once it is flooded.
 absl::Status Inbox::AdmitDelivery(const pb::OwnerCall& delivery) {
-  if (!can_overflow()) return AdmitMessages();
   const bool has_response = std::ranges::any_of(delivery.messages(), &pb::QueuedMessage::response);
   if (!IsFlooded(record_.head(), record_.settings().queue_limit, has_response)) {
     return record_.AdmitChange(/*adds_data=*/true);
@@ -247,8 +243,9 @@ absl::Status Inbox::Replay(const std::string& dead_letter, const ActorTime& now)
   message.clear_error();
   message.clear_failed_ms();
   message.set_sent_ms(now.wall_ms);
-  // The message must keep its ID. If it has none stored, the ID follows from the sequence number, which Push replaces.
-  if (record_.settings().cluster_version >= kMessageIdsVersion && message.id().empty()) {
+  // The message must keep its ID. Dead letters that were stored before cluster version 12 have none, and theirs follows
+  // from the sequence number, which Push replaces.
+  if (message.id().empty()) {
     message.set_id(absl::StrCat(record_.name(), "#", message.sequence()));
   }
   Push(std::move(message));
@@ -286,10 +283,9 @@ absl::Status Inbox::AdmitTicks(bool for_client) const {
   const size_t waiting = queue_.items().size() + record_.head().overflow().ticks().size();
   const bool crowded = waiting >= kTickLimitFactor * kMaxQueueMessages ||
                        queue_.bytes() >= kTickLimitFactor * kMaxQueueBytes || overflow_.HasTickRows();
-  // A message that is accepted already may set reminders however many ticks wait, unless the program is a runaway or
-  // the inbox cannot overflow yet.
+  // A message that is accepted already may set reminders however many ticks wait, unless the program is a runaway.
   const bool runaway = IsFlooded(record_.head(), record_.settings().queue_limit, /*for_response=*/true);
-  if (!crowded || (!for_client && can_overflow() && !runaway)) return absl::OkStatus();
+  if (!crowded || (!for_client && !runaway)) return absl::OkStatus();
   return Undelivered(CallError::MAILBOX_FULL,
                      absl::StrCat("the inbox of ", record_.name(), " is full of reminders: retry later"));
 }
@@ -319,7 +315,8 @@ bool Inbox::RemoveTicksAndOutcomes() {
 }
 
 uint32_t Inbox::starts() const {
-  // The stored count holds only for a stored suspect, because earlier releases also counted messages that were waiting.
+  // The stored count holds only for a stored suspect, because the heads that earlier releases have stored
+  // also count the starts of messages that were only waiting.
   if (queue_.empty() || queue_.front().sequence() > record_.head().last_suspect()) return 0;
   return queue_.status().starts();
 }

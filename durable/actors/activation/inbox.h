@@ -116,8 +116,6 @@ class Inbox {
     return {queue_.empty() ? 0 : queue_.front().sequence(), queue_.status().last(), starts()};
   }
   uint32_t starts() const;
-  // Whether the cluster version allows an overflow.
-  bool can_overflow() const;
   bool full() const;
   void Push(pb::QueuedMessage message);
   void MarkSuspects(uint64_t last);

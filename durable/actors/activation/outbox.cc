@@ -7,7 +7,6 @@
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/activation/request_outcomes.h"
 #include "durable/actors/json_messages.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
@@ -58,7 +57,7 @@ void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result,
   pb::QueuedMessage message;
   *message.mutable_call() = ResponseTo(request, result);
   message.mutable_call()->set_actor(request.sender());
-  message.set_response(record_.settings().cluster_version >= kRequestOutcomesVersion);
+  message.set_response(true);
   message.set_request(request.request());
   if (request.has_deadline()) *message.mutable_deadline() = request.deadline();
   SetTraceContext(*message.mutable_call(), TraceContextOf(request.call()));

@@ -12,7 +12,6 @@
 namespace troupe::durable {
 
 struct OwnerSettings {
-  uint32_t cluster_version = 0;
   // Only simulations change this.
   size_t queue_limit = kMaxQueueMessages;
   // The test kit turns this off, so that its users can assert the times of retries.

@@ -1,12 +1,9 @@
 #include "durable/actors/activation/request_outcomes.h"
 
-#include "kvstore/keyspace/cluster_version.h"
-
 namespace troupe::durable {
 
 void ExpectOutcome(ActorRecord& record, const pb::QueuedMessage& request) {
-  // Release 0.4 does not mark its replies as outcomes.
-  if (record.settings().cluster_version < kRequestOutcomesVersion || request.call().actor() == record.name()) return;
+  if (request.call().actor() == record.name()) return;
   pb::PendingOutcomes& pending = *record.mutable_head().mutable_outcomes();
   if (pending.count() == 0) pending.set_first(record.head().outbox().last() + 1);
   pending.set_count(pending.count() + 1);

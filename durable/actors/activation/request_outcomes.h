@@ -4,8 +4,8 @@
 // and the head stays until all outcomes have come. Requests to the actor itself are not counted: its own queues keep
 // the head, and a deletion can remove them without an outcome.
 //
-// Only the numbers decide what is dropped. Release 0.5 sends none and keeps no counts, so beside it an old outcome may
-// still arrive, but a wanted one is never lost.
+// Only the numbers decide what is dropped. The requests and outcomes that releases up to 0.5 have stored have no number
+// and are not counted. Such an outcome may still arrive after a deletion, but a wanted one is never lost.
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_REQUEST_OUTCOMES_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_REQUEST_OUTCOMES_H_
 

@@ -10,7 +10,6 @@
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/activation/reminders.h"
 #include "durable/actors/rows/journal_rows.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
@@ -39,7 +38,7 @@ bool TurnEffects::MustWait(const pb::TurnResult& turn, bool queued) const {
 
 bool TurnEffects::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
   const auto ask = calls_.asks().begin();
-  // Hosts of release 0.3, and the checks of single messages, report a turn above a limit as not delivered.
+  // The checks of single messages report a turn above a limit as not delivered, although its handler has run.
   if (turn.outcome().failure().error().reason() == CallError::TOO_LARGE) {
     turn.mutable_outcome()->mutable_failure()->mutable_error()->set_delivery(CallError::DELIVERED);
   }
@@ -136,9 +135,7 @@ void TurnEffects::ApplyEvents(pb::TurnResult& turn) {
     journal.set_last(journal.last() + 1);
     event.set_sequence(journal.last());
   }
-  const size_t events_in_row =
-      record_.settings().cluster_version >= kSharedEventRowsVersion ? MaxEventsInRow(record_.name()) : 1;
-  for (JournalRow& row : EncodeJournalRows(turn.events(), events_in_row)) {
+  for (JournalRow& row : EncodeJournalRows(turn.events(), MaxEventsInRow(record_.name()))) {
     record_.Put(record_.keys().Event(row.last), std::move(row.value));
   }
   if (!turn.has_state()) {

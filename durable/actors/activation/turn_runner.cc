@@ -10,7 +10,6 @@
 #include "cluster/app/call_error.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/activation/reminders.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
@@ -69,8 +68,7 @@ void AddAskTurn(pb::TurnBatch& batch, WaitingCall& waiting, OwnerIdentity& owner
   turn.set_id_low(id.second);
   if (!ask.sender().empty()) turn.set_sender(ask.sender());
   if (!ask.callers().empty()) *turn.mutable_callers() = ask.callers();
-  if (const auto name = ShortNameOf(ask.call().actor());
-      name.has_value() && owner.settings.cluster_version >= kMessageIdsVersion) {
+  if (const auto name = ShortNameOf(ask.call().actor()); name.has_value()) {
     turn.set_id(MessageIdOf(*name, turn));
   }
 }
@@ -206,7 +204,7 @@ void TurnRunner::DescribeScheduling(pb::TurnBatch& wire, const ActorTime& now) {
 
 void TurnRunner::DescribeState(pb::TurnBatch& wire) {
   const pb::ActorHead& head = record_.head();
-  wire.set_rows_allowed(owner_.settings.cluster_version >= kDataRowsVersion);
+  wire.set_rows_allowed(true);
   rows_.MoveInto(wire);
   // A batch with `start_counted` is withdrawn if it has to wait for a place. But this turn has lost its reserved place
   // by asking for rows, and would lose each new reservation in the same way, so it must be allowed to wait.
@@ -460,7 +458,7 @@ void TurnRunner::FailUndecodableTurn(const absl::Status& error) {
 void TurnRunner::OnSuspended(const absl::Status& error, const ActorTime& now) {
   ++record_.stats().suspensions;
   if (!durable_) return;
-  if (owner_.settings.cluster_version >= kActorOperationsVersion) record_.MarkSuspended(error, now);
+  record_.MarkSuspended(error, now);
   // Nobody awaits this reply. It has the head checked, since a restore may have replaced the state meanwhile.
   if (batch_.inbox_is_first()) record_.commits().ReplyAfterCommit({.result = error});
 }
@@ -563,7 +561,7 @@ void TurnRunner::ApplyResults(const ActorTime& now) {
   rows_.Need({results_.needed_rows().begin(), results_.needed_rows().end()});
   if (batch_.purpose == Batch::Purpose::kReservation) {
     phase_ = Phase::kForming;
-    // A host of release 0.4 names no place. Without an empty one, the suspect would reserve a place again and again.
+    // NextBatch tells by this field that the reservation is over. Without it, the suspect would reserve again.
     results_.mutable_place();
   } else {
     phase_ = Phase::kIdle;

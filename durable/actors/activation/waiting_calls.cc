@@ -123,8 +123,7 @@ WaitingCalls::List::iterator WaitingCalls::Finish(List& list, List::iterator cal
     record_.commits().AddTrace(TraceContextOf(call->call.call()));
     const bool may_have_run = call->HandlerMayHaveRun();
     if (may_have_run && !result.ok()) result = AfterUndoneTurn(result.status());
-    record_.commits().ReplyAfterCommit(
-        {std::move(call->reply), std::move(result), std::move(call->hold), may_have_run});
+    record_.commits().ReplyAfterCommit({std::move(call->reply), std::move(result), may_have_run});
   } else {
     call->reply(std::move(result));
   }

@@ -24,7 +24,6 @@ class TurnRunner;
 struct WaitingCall {
   pb::OwnerCall call;
   Reply<actor::v1::Reply> reply;
-  std::shared_ptr<void> hold = nullptr;  // kept until the reply
   size_t bytes = 0;
   // For an ask: the last message that the inbox had when it arrived. That one and all before it run first.
   uint64_t after_inbox = 0;

@@ -32,7 +32,7 @@ class AbandonedHandlers {
   AbandonedRuns& runs_;
   std::map<uint64_t, std::vector<AbandonedRuns::Run>> invocations_;
   size_t leftover_ = 0;
-  std::multimap<std::string, AbandonedRuns::Run> leftover_messages_;  // a worker of release 0.5 names none
+  std::multimap<std::string, AbandonedRuns::Run> leftover_messages_;
 };
 
 }  // namespace troupe::durable

@@ -11,8 +11,6 @@ namespace troupe::durable {
 namespace {
 
 constexpr Duration kBatchHeartbeatInterval = absl::Seconds(5);
-// Its owners would take a longer one for a crash.
-constexpr Duration kLongestWaitOfRelease03 = absl::Seconds(25);
 // Since the owner's last request. It asks again as soon as it has space for more results.
 constexpr Duration kOwnerSilenceLimit = absl::Seconds(15);
 
@@ -21,7 +19,7 @@ constexpr Duration kOwnerSilenceLimit = absl::Seconds(15);
 void BatchProgress::Report() {
   if (!reply_.asked()) return;
   // Finished turns go out before an error.
-  closed_ = ended_ && (error_.ok() || !batch_.resumable() || results_.results().empty());
+  closed_ = ended_ && (error_.ok() || results_.results().empty());
   if (!closed_) *results_.mutable_unfinished() = handle_;
   if (closed_ && reserves_) *results_.mutable_place() = handle_;
   results_.set_waiting(rules_ == nullptr);
@@ -78,9 +76,7 @@ void BatchProgress::Append(pb::TurnResult&& result) {
 }
 
 void BatchProgress::Refuse(const absl::Status& error, bool undecodable) {
-  if (!batch_.resumable() && ErrorOfCall(error).reason() != CallError::UNKNOWN_MESSAGE) return Fail(error);
   pb::TurnResults results;
-  if (!batch_.resumable()) *results.add_results() = FailedTurn(error);  // release 0.3 reads only this field
   if (!error.ok()) *results.mutable_refusal() = OutcomeOf(error);
   *results.mutable_refused_by() = HostIdOf(handle_.node(), worker());
   results.set_undecodable(undecodable);
@@ -109,7 +105,7 @@ void BatchProgress::Abandon(std::string_view cause) {
 bool BatchProgress::Withdraw(std::optional<pb::BatchHandle> place) {
   MutexLock lock(mutex_);
   if (rules_ != nullptr || ended_) return false;
-  batch_.movable() ? results_.set_withdrawn(true) : results_.set_needs_load(true);
+  results_.set_withdrawn(true);
   if (place.has_value()) *results_.mutable_place() = *std::move(place);
   Stop(absl::OkStatus());
   return true;
@@ -132,9 +128,8 @@ bool BatchProgress::IsRunning() {
   return rules_ != nullptr && !ended_;
 }
 
-void BatchProgress::Tick(Instant now, Duration heartbeat) {
-  const Duration longest_wait = batch_.resumable() ? kMaxTurnTimeout : kLongestWaitOfRelease03;
-  if (now - created_ >= (batch_.max_wait_ms() != 0 ? absl::Milliseconds(batch_.max_wait_ms()) : longest_wait))
+void BatchProgress::Tick(Instant now) {
+  if (now - created_ >= (batch_.max_wait_ms() != 0 ? absl::Milliseconds(batch_.max_wait_ms()) : kMaxTurnTimeout))
     Withdraw();
   MutexLock lock(mutex_);
   if (reply_.asked() ? !reply_.awaited() : now - asked_ >= kOwnerSilenceLimit) {
@@ -156,8 +151,8 @@ void BatchProgress::Tick(Instant now, Duration heartbeat) {
         absl::StrCat("the handler of ", batch_.actor(), " has exceeded its time limit of ", limit, advice)))));
     return Stop(absl::OkStatus());
   }
-  const bool has_news = rules_ == nullptr ? now - asked_ >= heartbeat : reports_begin_ || !results_.results().empty();
-  if (batch_.resumable() && (has_news || now - asked_ >= kBatchHeartbeatInterval)) Report();
+  const bool has_news = rules_ != nullptr && (reports_begin_ || !results_.results().empty());
+  if (has_news || now - asked_ >= kBatchHeartbeatInterval) Report();
 }
 
 }  // namespace troupe::durable

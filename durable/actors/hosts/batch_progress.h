@@ -60,8 +60,8 @@ class BatchProgress {
 
   // For the owner's further requests.
   void Resume(Reply<pb::TurnResults> reply, Instant now);
-  // Until the batch begins, the owner gets a reply after `heartbeat`, with which it can withdraw it.
-  void Tick(Instant now, Duration heartbeat);
+  // Enforces the time limits, and sends the owner new results or a heartbeat.
+  void Tick(Instant now);
   bool OwnerIsBehind();
   bool IsRunning();
 
@@ -98,7 +98,7 @@ class BatchProgress {
   std::atomic<uint64_t> worker_ = kUnplaced;
   std::atomic<int> started_turns_ = 0;
   std::atomic<bool> turn_known_ = true;
-  std::atomic<bool> reserves_ = batch_.turns().empty() && batch_.crashes() != 0 && batch_.movable();
+  std::atomic<bool> reserves_ = batch_.turns().empty() && batch_.crashes() != 0;
   std::atomic<bool> stopped_ = false;
   std::atomic<bool> ended_ = false;
   std::atomic<bool> closed_ = false;

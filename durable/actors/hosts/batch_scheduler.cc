@@ -61,9 +61,7 @@ pb::BatchNeeds BatchScheduler::NeedsOf(const pb::TurnBatch& batch) const {
   const std::string_view type = TypeOfActor(batch.actor());
   pb::BatchNeeds needs;
   const uint32_t priority = PriorityOf(batch);
-  // Before cluster version 12, no handler lends its place. A nested ask could then wait for the very place that its
-  // caller holds, so it starts regardless of the capacity.
-  needs.set_priority(priority > kAskPriority && !directory_.upgraded() ? kNeverWaits : priority);
+  needs.set_priority(priority);
   // The handler that waits for a nested ask could be the very one that an isolated batch waits for.
   if (priority <= kAskPriority && batch.crashes() >= kCrashesToGroup) {
     needs.set_crashes(std::min(batch.crashes(), kCrashesToRunAlone));
@@ -76,20 +74,9 @@ pb::BatchNeeds BatchScheduler::NeedsOf(const pb::TurnBatch& batch) const {
   for (const std::string* message : MessagesNeededBy(batch)) needs.add_messages(*message);
   needs.set_schema_version(std::max(batch.schema_version(), 1U));
   *needs.mutable_refused_by() = batch.refused_by();
-  if (!batch.durable()) BindToWorker(batch, needs);
+  // An actor that is not durable has its state only in its instance, so its batches wait for the worker that has that.
+  if (!batch.durable() && batch.last_host().node() == node_) needs.set_bound_to(batch.last_host().worker());
   return needs;
-}
-
-// An actor that is not durable has its state only in its instance, so its batches wait for the worker that has that.
-void BatchScheduler::BindToWorker(const pb::TurnBatch& batch, pb::BatchNeeds& needs) const {
-  if (batch.last_host().node() == node_) needs.set_bound_to(batch.last_host().worker());
-  if (batch.movable()) return;
-  // An owner of release 0.4 or earlier names no host. It counts on getting the same worker until that refuses a turn,
-  // so the choice must not depend on the first turn's message.
-  *needs.mutable_messages() = batch.required_messages();
-  if (const auto closest = directory_.workers().Closest(batch.actor(), needs)) {
-    needs.set_bound_to(closest->worker.id().value);
-  }
 }
 
 void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
@@ -259,9 +246,6 @@ void BatchScheduler::OnHandlerAsk(const pb::HandlerAsk& ask) {
 }
 
 void BatchScheduler::SetWorker(const Address<WorkerHost>& worker, std::optional<size_t> capacity, bool draining) {
-  // Before cluster version 12, no other node can take over the batches that wait for a draining worker. So the worker
-  // leaves the table at once, and no batch waits for it.
-  if (draining && !directory_.upgraded()) directory_.workers().Remove(worker.id());
   MutexLock lock(mutex_);
   if (capacity.has_value()) {
     workers_[worker.id().value] = worker;
@@ -449,13 +433,9 @@ void BatchScheduler::SweepAbandoned(const std::vector<Batch>& all) {
 void BatchScheduler::Tick() {
   const Instant now = executor_.Now();
   const std::vector<Batch> all = BatchesOf(kAllActors);
-  // Before cluster version 12, an owner can withdraw a waiting batch only in answer to a heartbeat, so heartbeats must
-  // be frequent. An interval of one millisecond per batch limits them to about a thousand a second in all.
-  const Duration heartbeat =
-      directory_.upgraded() ? kTurnTimeout : std::max(absl::Milliseconds(all.size()), 2 * kBatchTickInterval);
   for (const Batch& progress : all) {
     if (directory_.HasLaterOwner(progress->batch())) progress->Abandon("has lost its owner");
-    progress->Tick(now, heartbeat);
+    progress->Tick(now);
   }
   SweepAbandoned(all);
 

@@ -81,7 +81,6 @@ class BatchScheduler {
   };
 
   pb::BatchNeeds NeedsOf(const pb::TurnBatch& batch) const;
-  void BindToWorker(const pb::TurnBatch& batch, pb::BatchNeeds& needs) const;
   void Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply);
   // Rules out the hosts that still run an abandoned attempt of the first turn. Returns whether those were all that
   // could take the batch.

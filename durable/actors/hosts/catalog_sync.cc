@@ -11,8 +11,8 @@
 #include "durable/actors/hosts/virtual_endpoint.h"
 #include "durable/actors/hosts/worker_registry.h"
 #include "durable/actors/hosts/worker_turns.h"
+#include "durable/actors/owner/call_checks.h"
 #include "durable/actors/reserved_types.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
@@ -26,8 +26,6 @@ constexpr Duration kCatalogLoadRetryPause = absl::Milliseconds(250);
 constexpr Duration kCatalogCheckInterval = absl::Seconds(2);
 // A node that misses the report reads the rows when it meets the unknown type.
 constexpr Duration kCatalogReportTimeout = absl::Milliseconds(500);
-
-bool HasCatalog(const Router& router) { return router.routes().shared_map()->version >= kActorOperationsVersion; }
 
 Future<std::vector<WriteOutcome>> WriteDeclaration(Router& router, const std::string& type,
                                                    std::optional<std::string> value, bool only_if_absent,
@@ -68,14 +66,13 @@ Task<bool> ForgetDeclaration(Cluster& cluster, Router& router, std::string type,
 }
 
 Task<> CatalogLoader::Handle(FirstCatalogLoad, Context& context) {
-  if (HasCatalog(router_) && !hosts_.catalog().loaded()) (co_await Load()).IgnoreError();
+  if (router_.routes().knows_shards() && !hosts_.catalog().loaded()) (co_await Load()).IgnoreError();
   if (hosts_.catalog().loaded()) co_return;
-  const bool awaits_upgrade = router_.routes().shared_map()->epoch != 0 && !HasCatalog(router_);
-  context.After(awaits_upgrade ? kCatalogCheckInterval : kCatalogLoadRetryPause, FirstCatalogLoad{});
+  context.After(kCatalogLoadRetryPause, FirstCatalogLoad{});
 }
 
 Task<> CatalogLoader::Handle(LoadCatalog load, Reply<void> loaded, Context&) {
-  if (load.request > answered_ && HasCatalog(router_)) {
+  if (load.request > answered_ && router_.routes().knows_shards()) {
     answered_ = hosts_.catalog().reloads_requested();
     outcome_ = co_await Load();
   }
@@ -154,7 +151,7 @@ bool CatalogSaver::IsMissingOnSomeNode(const std::string& type) const {
 
 Task<> CatalogSaver::Handle(SaveCatalog, Reply<void> saved, Context& context) {
   TypeCatalog& catalog = hosts_.catalog();
-  absl::Status status = router_.CheckClusterVersion(kActorOperationsVersion, "storing an actor type");
+  absl::Status status = CheckShardsKnown(router_);
   if (status.ok() && retrying_) status = absl::UnavailableError("the last attempt to store actor types has failed");
   if (status.ok()) {
     const TypeCatalog::Names noted = catalog.TakeNoted();

@@ -17,7 +17,6 @@
 #include "durable/actors/hosts/worker_registry.h"
 #include "durable/actors/hosts/worker_turns.h"
 #include "durable/actors/reserved_types.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/store/routes.h"
 #include "support/invariants.h"
 
@@ -219,17 +218,14 @@ void HostDirectory::OnWorkerAttached(const std::string& type) {
   types_.erase(type);
 }
 
-bool HostDirectory::upgraded() const { return routes_.shared_map()->version >= kBatchSchedulingVersion; }
-
 bool HostDirectory::HasLaterOwner(const pb::TurnBatch& batch) const {
-  // Only a durable actor depends on its owner's commits. An owner of release 0.4 or earlier sends no term.
-  if (!batch.durable() || batch.term() == 0) return false;
+  // Only a durable actor depends on its owner's commits.
+  if (!batch.durable()) return false;
   const auto shard = static_cast<ShardId>(batch.shard());
   return routes_.HasSplit(shard) || routes_.LeaderWithTerm(shard).term.value() > batch.term();
 }
 
 std::vector<HostDirectory::Target> HostDirectory::PeersOf(std::string_view type) {
-  if (!upgraded()) return {};
   std::vector<Target> peers;
   MutexLock lock(mutex_);
   for (const auto& [node, endpoint] : Find(type).nodes) {
@@ -360,8 +356,7 @@ void HostDirectory::Withdraw(const Target& target, const std::string& actor, uin
   request.set_actor(actor);
   request.set_owner(owner);
   if (!target.endpoint) return batches_.Withdraw(request);
-  // An older node does not know this message. There the owner withdraws the batch with its next resumption.
-  if (upgraded()) target.endpoint.Tell(std::move(request));
+  target.endpoint.Tell(std::move(request));
 }
 
 void HostDirectory::ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended) {

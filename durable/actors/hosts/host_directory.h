@@ -80,11 +80,9 @@ class HostDirectory {
   // Forgets the cached hosts of a type that has a new worker on some node, which also changes its version.
   void OnWorkerAttached(const std::string& type);
 
-  // Whether all nodes know the messages of cluster version 12.
-  bool upgraded() const;
   // Whether the batch's shard has split or elected another leader, so that its owner can no longer commit the results.
   bool HasLaterOwner(const pb::TurnBatch& batch) const;
-  // The other live nodes that host the type and are not cut off. Empty until the cluster is `upgraded`.
+  // The other live nodes that host the type and are not cut off.
   std::vector<Target> PeersOf(std::string_view type);
 
   // A batch goes to its reserved place, its instance, this node, or a node that the actor's name selects, and avoids

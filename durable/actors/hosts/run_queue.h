@@ -41,8 +41,6 @@ using HostProcesses = absl::InlinedVector<HostProcess, 4>;
 inline constexpr uint32_t kCrashesToGroup = 2;
 inline constexpr uint32_t kCrashesToIsolate = 3;
 inline constexpr uint32_t kCrashesToRunAlone = 4;
-// For nested asks before cluster version 12, when nodes do not report the handlers that wait.
-inline constexpr uint32_t kNeverWaits = UINT32_MAX;
 
 struct HostPlace {
   HostProcess host = 0;  // 0 for no place
@@ -238,7 +236,7 @@ class RunQueue {
         return occupied < capacity && !draining && !alone.has_value() && now >= closed_until &&
                (needs.crashes() == 0 || AdmitsSuspect(needs.crashes()));
       }
-      if (needs.priority() == kNeverWaits || (occupied < capacity && !draining)) return true;
+      if (occupied < capacity && !draining) return true;
       const auto lent = static_cast<size_t>(std::ranges::count_if(lenders, [&](const auto& each) {
         return needs.priority() >= each.second.priority || now - each.second.since >= kShallowLoanDelay;
       }));

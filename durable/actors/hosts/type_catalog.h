@@ -2,7 +2,7 @@
 //
 // Each has a row of SystemKind::kActorType in one shard, which is written when its declaration changes. Every node
 // caches the rows. It reads them when it starts, when another node reports a change, and when a call names an unknown
-// type. Until a worker's declaration is stored, which needs cluster version 11, its node claims `declared/TYPE@NODE`.
+// type. Until a worker's declaration is stored, its node claims `declared/TYPE@NODE`.
 //
 // Backups leave the rows out, so that workers may connect to a cluster before it is restored. A type that has stored
 // actors but no row gets one without messages.

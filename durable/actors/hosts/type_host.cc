@@ -43,7 +43,7 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   pb::TurnBatch& batch = progress.batch();
   absl::StatusOr<DecodedCall> call = batch.turns().empty() ? DecodedCall() : Decode(batch, 0);
   if (!progress.Begin(hosted_.rules, context.Now())) co_return;
-  if (!call.ok() && ErrorOfCall(call.status()).reason() == CallError::MALFORMED && batch.movable()) {
+  if (!call.ok() && ErrorOfCall(call.status()).reason() == CallError::MALFORMED) {
     co_return progress.Refuse(call.status(), /*undecodable=*/true);
   }
   const absl::StatusOr<std::shared_ptr<ActorInstance>> activated = Activate(progress, context);

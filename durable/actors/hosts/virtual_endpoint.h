@@ -23,7 +23,7 @@ class LocalOwners {
 };
 
 inline std::string EndpointName(const std::string& node) { return "virtual/" + node; }
-// Its second name says that it answers CountActors, which release 0.3 would log as junk.
+// Nodes of release 0.7 send CountActors to the endpoint under this second name.
 inline std::string CountingEndpointName(const std::string& node) { return "counts/" + node; }
 
 // `node` has a new worker for these types. Fails with kNotFound until the receiving node knows that it hosts them.

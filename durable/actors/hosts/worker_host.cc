@@ -34,16 +34,6 @@ absl::Status NotHostedError(const std::string& actor) {
   return Undelivered(CallError::HOST_UNAVAILABLE, "the worker that hosted " + actor + " has left");
 }
 
-// A worker of release 0.3 runs all turns of an invocation before it reports any, so finished turns wait for slow ones.
-// It therefore gets only as many turns as fit into a short time, at the pace of its last invocation.
-int NextInvocationSize(int turns, Duration took) {
-  constexpr Duration kTargetTime = absl::Milliseconds(500);
-  constexpr int64_t kMaxGrowthFactor = 4;
-  constexpr int64_t kLargest = 64;
-  const int64_t fit = turns * kTargetTime / std::max(took, absl::Milliseconds(1));
-  return static_cast<int>(std::clamp<int64_t>(fit, 1, std::min<int64_t>(kMaxGrowthFactor * turns, kLargest)));
-}
-
 }  // namespace
 
 WorkerHost::Type::Type(WorkerType declaration, const WorkerEnv& env)
@@ -66,7 +56,7 @@ void WorkerHost::Handle(WorkerRequest message, Context& context) {
 }
 
 void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
-  if (const absl::Status valid = CheckDeclarations(open, *env_.services); !valid.ok()) return End(valid, context);
+  if (const absl::Status valid = CheckDeclarations(open); !valid.ok()) return End(valid, context);
   self_ = context.self();
   client_ = open.client();
   connected_ms_ = absl::ToUnixMillis(context.system().executor().WallTime());
@@ -80,6 +70,7 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
                  opened_ = true;
                  // The worker is in the WorkerTable only now. This offers it the batches that are already waiting.
                  UpdateCapacity();
+                 sink_->Send(OpenedResponse().SerializeAsString());
                  Flush();
                  context.Every(kWorkerTickInterval, WorkerTick{});
                });
@@ -87,12 +78,11 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
 
 void WorkerHost::UpdateCapacity() {
   const size_t usable = concurrency_ - std::min(concurrency_, abandoned_.size());
-  const size_t capacity = declares_concurrency() ? usable : kMaxInvocations;
-  if (self_) env_.batches->SetWorker(self_, behind_ ? 0 : capacity, draining_);
+  if (self_) env_.batches->SetWorker(self_, behind_ ? 0 : usable, draining_);
 }
 
 void WorkerHost::UpdateStall(Instant now) {
-  if (!declares_concurrency() || abandoned_.size() < concurrency_) last_usable_ = now;
+  if (abandoned_.size() < concurrency_) last_usable_ = now;
   env_.workers->SetStalled(self_.id(), now - last_usable_ >= kWorkerStallTime);
 }
 
@@ -194,7 +184,7 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
   invocation.set_schema_version(instance.state.version());
   invocation.set_version(batch.version());
   invocation.set_time_ms(batch.time_ms());
-  std::map<int, TraceSpan> spans = AddTurns(type, instance, progress, invocation);
+  std::map<int, TraceSpan> spans = AddTurns(type, progress, invocation);
   const int sent_turns = invocation.turns_size();
   if (Invariants::enabled()) CHECK_GT(sent_turns, 0) << "the first turn was checked before";
   SetCallers(batch, *invocation.mutable_turns(0));
@@ -203,7 +193,7 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
   batch.mutable_turns()->DeleteSubrange(sent_turns, batch.turns_size() - sent_turns);
   progress.SetStartedTurns(sent_turns);
   // Among several turns, a timeout cannot be blamed on one until a partial result says which is running.
-  progress.SetTurnKnown(declares_concurrency() && sent_turns == 1);
+  progress.SetTurnKnown(sent_turns == 1);
   running_.emplace(
       invocation.id(),
       Running{.type = &type, .hosted = std::move(hosted), .began = context.Now(), .spans = std::move(spans)});
@@ -211,13 +201,12 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
   FlushSoon(context);
 }
 
-std::map<int, TraceSpan> WorkerHost::AddTurns(const Type& type, const Instance& instance, BatchProgress& progress,
+std::map<int, TraceSpan> WorkerHost::AddTurns(const Type& type, BatchProgress& progress,
                                               actor::v1::Invocation& invocation) const {
   pb::TurnBatch& batch = progress.batch();
   std::map<int, TraceSpan> spans;
   for (pb::TurnBatch::Turn& turn : *batch.mutable_turns()) {
     const int position = invocation.turns_size();
-    if (!declares_concurrency() && position == instance.max_turns) break;
     // Turns run in order, so an invalid or blocked turn ends the invocation. It is dealt with as the first turn of the
     // next batch. Activate has checked that this batch's first turn is not blocked.
     if (!SelectMethod(type.declared, batch.actor(), turn).ok()) break;
@@ -237,7 +226,7 @@ void WorkerHost::SetCallers(const pb::TurnBatch& batch, actor::v1::Invocation::T
   if (callers.empty()) callers = batch.callers();
   // If a nested ask has overtaken the batch since that got its place, the two have swapped places. Without callers, the
   // worker would queue the batch behind handlers that may ask its actor, which is a deadlock.
-  const bool overtaken = declares_concurrency() && running_.size() + abandoned_.size() >= concurrency_;
+  const bool overtaken = running_.size() + abandoned_.size() >= concurrency_;
   if (overtaken && callers.empty()) *callers.Add() = batch.actor();
 }
 
@@ -269,7 +258,6 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
   // An invocation that is still running stays in `running_`, so that Passivate counts its handler as abandoned.
   if (!still_running) {
     type.stats.turn_nanos.Record(static_cast<uint64_t>(now.nanos() - running.began.nanos()));
-    instance->max_turns = NextInvocationSize(std::max(running.collected, 1), now - running.began);
     instance->invocation = 0;
     running_.erase(entry);
   }
@@ -311,7 +299,7 @@ bool WorkerHost::CollectTurn(Running& running, actor::v1::InvocationResult::Turn
   const int index = running.collected++;
   if (Invariants::enabled()) CHECK_LT(index, batch.turns_size()) << "only a turn that was sent is collected";
   // Another worker may be able to decode the argument. The turn can move there only if no later one has run here.
-  const bool seeks_worker = reported.undecodable() && reported.code() != 0 && batch.movable() && ends_invocation;
+  const bool seeks_worker = reported.undecodable() && reported.code() != 0 && ends_invocation;
   const bool passivates = reported.passivate() || reported.deletes_actor();
 
   absl::StatusOr<pb::TurnResult> checked =
@@ -417,9 +405,8 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
   if (!instance.has_value()) return;
   if (const auto running = running_.extract(instance->invocation)) {
     BatchProgress& progress = *running.mapped().hosted.progress;
-    // The handler keeps its place until the worker reports its end. No report need come from a worker that declares no
-    // concurrency, and none can come once the stream has ended.
-    if (declares_concurrency() && self_) {
+    // The handler keeps its place until the worker reports its end. No report can come once the stream has ended.
+    if (self_) {
       abandoned_.Add(progress.worker(), running.key(), progress.batch(), running.mapped().current);
     }
     progress.Abandon("has replaced its instance");
@@ -445,7 +432,6 @@ void WorkerHost::FlushSoon(Context& context) {
 void WorkerHost::Flush() {
   flushing_ = false;
   if (!opened_) return;
-  if (const std::string news = features_.Update(*env_.services); !news.empty()) sink_->Send(news);
   if (outgoing_bytes_ == 0) return;
   outgoing_bytes_ = 0;
   sink_->Send(std::exchange(outgoing_, {}).SerializeAsString());

@@ -74,12 +74,10 @@ class WorkerHost : public Actor<WorkerHost> {
  private:
   // An active actor in the worker, from Activate until Passivate.
   struct Instance {
-    uint64_t id = 0;            // the worker's name for it
-    uint64_t owner = 0;         // the only owner that it serves
-    uint64_t state_number = 0;  // the `state_after` of its last batch, which the next must have as `state_before`
-    uint64_t invocation = 0;    // its key in `running_`, or 0 while it is idle
-    // The size of the next invocation, if the worker declares no concurrency. Each finished invocation adjusts it.
-    int max_turns = 4;
+    uint64_t id = 0;               // the worker's name for it
+    uint64_t owner = 0;            // the only owner that it serves
+    uint64_t state_number = 0;     // the `state_after` of its last batch, which the next must have as `state_before`
+    uint64_t invocation = 0;       // its key in `running_`, or 0 while it is idle
     bool has_run = false;          // set by the first turn that is passed on to the owner
     actor::v1::StoredState state;  // as loaded, or after the last collected turn that has changed it
   };
@@ -103,10 +101,6 @@ class WorkerHost : public Actor<WorkerHost> {
     std::optional<int> current = std::nullopt;  // the turn that is running, once the worker has said so
   };
 
-  // False for a worker of release 0.3. Such a worker reports only whole invocations, and need not report the end of an
-  // abandoned one.
-  bool declares_concurrency() const { return concurrency_ != 0; }
-
   void Open(actor::v1::HostRequest::Open open, Context& context);
   // Whether so much is waiting for the worker that it must get no further invocation.
   bool IsBehind() const;
@@ -115,8 +109,7 @@ class WorkerHost : public Actor<WorkerHost> {
   // The instance must be idle, and the worker must have the method of the batch's first turn.
   void Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context);
   // Moves the payloads of the batch's first turns into `invocation`. Returns the spans of the sampled turns.
-  std::map<int, TraceSpan> AddTurns(const Type& type, const Instance& instance, BatchProgress& progress,
-                                    actor::v1::Invocation& invocation) const;
+  std::map<int, TraceSpan> AddTurns(const Type& type, BatchProgress& progress, actor::v1::Invocation& invocation) const;
   void SetCallers(const pb::TurnBatch& batch, actor::v1::Invocation::Turn& first) const;
   // Handles a partial or the final result of an invocation.
   void Complete(actor::v1::InvocationResult result, Context& context);
@@ -152,7 +145,7 @@ class WorkerHost : public Actor<WorkerHost> {
   // Open sets these three.
   std::string client_;        // the worker's name for itself, for error messages
   int64_t connected_ms_ = 0;  // by the wall clock
-  size_t concurrency_ = 0;    // 0 if the worker declares none
+  size_t concurrency_ = 0;
 
   Instant last_usable_;   // when a tick last found a place that no abandoned handler held
   uint64_t last_id_ = 0;  // for both instances and invocations
@@ -162,7 +155,6 @@ class WorkerHost : public Actor<WorkerHost> {
   bool flushing_ = false;  // a FlushToWorker has been sent since the last Flush
   // From when the registry has attached the worker until Stopping. Flush sends nothing outside that time.
   bool opened_ = false;
-  AnnouncedFeatures features_;
   // Set when a batch finds the worker behind, and cleared by a tick once the worker has read enough. Meanwhile its
   // capacity is 0.
   bool behind_ = false;

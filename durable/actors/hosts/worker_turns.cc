@@ -41,14 +41,9 @@ bool HasValidMethods(const WorkerType& type) {
   return true;
 }
 
-absl::Status CheckDeclaration(const WorkerType& type, TurnServices& services) {
+absl::Status CheckDeclaration(const WorkerType& type) {
   if (absl::Status valid = ActorRegistry::CheckName(type.name()); !valid.ok()) return valid;
   if (absl::Status valid = CheckVirtualOptions(type.name(), OptionsOf(type), type.durable()); !valid.ok()) return valid;
-  if (type.inbox_capacity() != 0) {
-    const absl::Status upgraded = services.CheckJobOptions("an inbox capacity");
-    // A declaration is not a call, so its error must say nothing about delivery.
-    if (!upgraded.ok()) return {upgraded.code(), CauseOf(upgraded)};
-  }
   if (HasValidMethods(type)) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat("the actor type ", type.name(), " needs 1 to ", kMaxMethodsOfType,
                                                  " methods, with different names of 1 to ", kMaxMethodNameBytes,
@@ -89,7 +84,7 @@ bool ExpectsOutcome(const InvocationResult::Send& send) {
   return !send.reply_method().empty() || !send.context_json().empty() || send.timeout_ms() != 0;
 }
 
-absl::Status CheckWorkerRequest(const WorkerType& type, const InvocationResult::Send& request, TurnServices& services) {
+absl::Status CheckWorkerRequest(const WorkerType& type, const InvocationResult::Send& request) {
   if (FindMethod(type, request.reply_method()) == nullptr) {
     return Undelivered(CallError::MALFORMED,
                        absl::StrCat("invalid request to ", request.actor(), ": ", type.name(), " has no method ",
@@ -100,8 +95,7 @@ absl::Status CheckWorkerRequest(const WorkerType& type, const InvocationResult::
                        absl::StrCat("a request's context has ", bytes, " bytes, and the limit is ",
                                     kMaxRequestContextBytes, ": keep large data in the state"));
   }
-  if (absl::Status valid = CheckJson("a request's context", request.context_json()); !valid.ok()) return valid;
-  return services.CheckUpgraded("a request from a worker's actor");
+  return CheckJson("a request's context", request.context_json());
 }
 
 absl::Status AddWorkerSend(const WorkerType& type, InvocationResult::Send& send, pb::TurnResult& result,
@@ -114,9 +108,9 @@ absl::Status AddWorkerSend(const WorkerType& type, InvocationResult::Send& send,
   message.set_tag(0);
   message.set_reply_method(send.reply_method());
   message.set_context_json(send.context_json());
-  if (absl::Status valid = CheckWorkerRequest(type, send, services); !valid.ok()) return valid;
+  if (absl::Status valid = CheckWorkerRequest(type, send); !valid.ok()) return valid;
   if (send.timeout_ms() == 0) return absl::OkStatus();
-  return SetRequestTimeout(message, absl::Milliseconds(send.timeout_ms()), services);
+  return SetRequestTimeout(message, absl::Milliseconds(send.timeout_ms()));
 }
 
 absl::Status AddWorkerTells(InvocationResult::Turn& turn, pb::TurnResult& result, TurnServices& services) {
@@ -226,30 +220,26 @@ void SetOversizeReplyFailure(size_t reply_bytes, pb::TurnResult& result) {
 
 }  // namespace
 
-std::string AnnouncedFeatures::Update(TurnServices& services) {
-  if (requests_ && job_options_) return "";
-  actor::v1::HostResponse news;
-  news.set_opened(!opened_);
-  news.set_accepts_partial_results(!opened_);
-  opened_ = true;
-  news.set_accepts_requests(!requests_ && services.CheckUpgraded("a request").ok());
-  news.set_accepts_job_options(!job_options_ && services.CheckJobOptions("a timeout").ok());
-  if (news.accepts_requests()) requests_ = true;
-  if (news.accepts_job_options()) job_options_ = true;
-  // If no field is true, this is the empty string.
-  return news.SerializeAsString();
+actor::v1::HostResponse OpenedResponse() {
+  actor::v1::HostResponse response;
+  response.set_opened(true);
+  // The SDKs of release 0.7 use these features only if the node announces them.
+  response.set_accepts_partial_results(true);
+  response.set_accepts_requests(true);
+  response.set_accepts_job_options(true);
+  return response;
 }
 
-absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open, TurnServices& services) {
+absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open) {
   if (open.client().size() > kMaxWorkerNameBytes) {
     return absl::InvalidArgumentError(absl::StrCat("a client's name has at most ", kMaxWorkerNameBytes, " bytes"));
   }
-  if (open.concurrency() > kMaxInvocations) {
-    return absl::InvalidArgumentError(absl::StrCat("a worker's concurrency is at most ", kMaxInvocations));
+  if (open.concurrency() == 0 || open.concurrency() > kMaxInvocations) {
+    return absl::InvalidArgumentError(absl::StrCat("a worker's concurrency must be from 1 to ", kMaxInvocations));
   }
   std::set<std::string> names;
   for (const WorkerType& type : open.types()) {
-    if (absl::Status valid = CheckDeclaration(type, services); !valid.ok()) return valid;
+    if (absl::Status valid = CheckDeclaration(type); !valid.ok()) return valid;
     if (!names.insert(type.name()).second) {
       return absl::InvalidArgumentError("the actor type " + type.name() + " is declared twice");
     }

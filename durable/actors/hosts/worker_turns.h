@@ -23,21 +23,11 @@ inline constexpr char kJsonStateType[] = "json";
 // The most invocations that one worker runs at once.
 inline constexpr size_t kMaxInvocations = 16384;
 
-// What a worker has been told that it may use. That grows with the cluster's version.
-class AnnouncedFeatures {
- public:
-  // A serialized HostResponse, or nothing if there is no news. The first has `opened`.
-  std::string Update(TurnServices& services);
+// The first response of a stream.
+actor::v1::HostResponse OpenedResponse();
 
- private:
-  // Each is set when Update announces that field of HostResponse, and is never cleared.
-  bool opened_ = false;
-  bool requests_ = false;     // accepts_requests
-  bool job_options_ = false;  // accepts_job_options
-};
-
-// INVALID_ARGUMENT says what is wrong, and FAILED_PRECONDITION what needs an upgrade.
-absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open, TurnServices& services);
+// INVALID_ARGUMENT says what is wrong.
+absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open);
 VirtualOptions OptionsOf(const WorkerType& type);
 std::shared_ptr<const TurnRules> TurnRulesOf(const WorkerType& type);
 google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type);

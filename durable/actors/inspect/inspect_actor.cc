@@ -11,7 +11,6 @@
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/inspect/inspection.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
@@ -151,9 +150,7 @@ Task<api::ReadEventsResponse> Inspect(Inspection inspection, api::ReadEventsRequ
 
 Task<api::DeleteActorResponse> Inspect(Inspection inspection, api::DeleteActorRequest request) {
   const std::string& name = request.actor();
-  absl::Status valid = inspection.CheckActor(name);
-  valid.Update(inspection.router.CheckClusterVersion(kActorOperationsVersion, "deleting an actor"));
-  if (!valid.ok()) co_return valid;
+  if (absl::Status valid = inspection.CheckActor(name); !valid.ok()) co_return valid;
   const absl::StatusOr<StoredHead> stored = co_await ReadHeadOfKnownType(inspection, name);
   if (!stored.ok()) co_return stored.status();
   if (stored->version == 0 && !inspection.runtime.hosts().IsDurable(TypeOfActor(name)).value_or(true)) {

@@ -14,7 +14,6 @@
 #include "cluster/app/call_error.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/inspect/inspection.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe::durable {
@@ -252,9 +251,7 @@ Task<api::ReplayDeadLettersResponse> SkipFirstMessage(Inspection inspection, api
   if (request.all() || request.number() != 0 || request.discard() || !request.type().empty()) {
     co_return absl::InvalidArgumentError("give `skip` with `actor` alone");
   }
-  absl::Status valid = inspection.CheckActor(request.actor());
-  valid.Update(inspection.router.CheckClusterVersion(kActorOperationsVersion, "skipping a message"));
-  if (!valid.ok()) co_return valid;
+  if (absl::Status valid = inspection.CheckActor(request.actor()); !valid.ok()) co_return valid;
   const absl::Status known = co_await CheckTypeKnown(inspection, request.actor());
   if (!known.ok()) co_return known;
   if (!inspection.runtime.hosts().IsDurable(TypeOfActor(request.actor())).value_or(true)) {

@@ -18,6 +18,7 @@
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/inspect/inspection.h"
+#include "durable/actors/owner/call_checks.h"
 #include "durable/actors/owner/cluster_counts.h"
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
@@ -216,7 +217,7 @@ Task<api::ListVirtualActorsResponse> Inspect(Inspection inspection, api::ListVir
   if (!request.id_prefix().empty() || request.needing_attention()) {
     co_return absl::InvalidArgumentError("id_prefix and needing_attention need `sorted`");
   }
-  if (absl::Status ready = inspection.CheckVersion(); !ready.ok()) co_return ready;
+  if (absl::Status ready = CheckShardsKnown(inspection.router); !ready.ok()) co_return ready;
   absl::StatusOr<ActorNamePage> page =
       co_await ListActors(inspection.router, request.type(), token, EntriesOf(request.page_size()), inspection.deadline,
                           /*with_reserved_types=*/!request.type().empty());

@@ -16,7 +16,6 @@
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/hosts/type_host.h"
 #include "durable/actors/inspect/inspection.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/leases/budgeted_reads.h"
 
 namespace troupe::durable {
@@ -182,16 +181,13 @@ Task<> AddJsonToStatus(Inspection inspection, api::ActorStatus& status) {
 
 Task<api::ActorStatus> Inspect(Inspection inspection, api::GetActorStatusRequest request) {
   const std::string& name = request.actor();
-  absl::Status valid = inspection.CheckActor(name);
-  valid.Update(inspection.router.CheckClusterVersion(kActorStatusVersion, "an actor's status"));
-  if (!valid.ok()) co_return valid;
+  if (absl::Status valid = inspection.CheckActor(name); !valid.ok()) co_return valid;
   if (!inspection.runtime.hosts().IsDurable(TypeOfActor(name)).value_or(true)) {
     co_return absl::FailedPreconditionError(QuotedExcerpt(name) +
                                             " is not durable, so it has no status; ask it instead");
   }
   const Instant wait_end = inspection.Now() + absl::Milliseconds(request.wait_ms());
-  const bool awaits_commit =
-      request.has_after_version() && inspection.router.routes().shared_map()->version >= kCommitWaitVersion;
+  const bool awaits_commit = request.has_after_version();
   const pb::OwnerCall::Kind wait = awaits_commit ? pb::OwnerCall::AWAIT_COMMIT : pb::OwnerCall::AWAIT_IDLE;
   while (true) {
     uint64_t seen_version = 0;

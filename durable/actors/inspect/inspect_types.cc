@@ -13,7 +13,6 @@
 #include "durable/actors/inspect/inspection.h"
 #include "durable/actors/inspect/type_reporter.h"
 #include "durable/actors/owner/cluster_counts.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 
@@ -56,9 +55,7 @@ Task<actor::v1::ListTypesResponse> Inspect(Inspection inspection, actor::v1::Lis
 
 Task<actor::v1::ForgetTypeResponse> Inspect(Inspection inspection, actor::v1::ForgetTypeRequest request) {
   const std::string& type = request.type();
-  absl::Status valid = inspection.CheckType(type);
-  valid.Update(inspection.router.CheckClusterVersion(kActorOperationsVersion, "forgetting an actor type"));
-  if (!valid.ok()) co_return valid;
+  if (absl::Status valid = inspection.CheckType(type); !valid.ok()) co_return valid;
   if (const std::vector<std::string> nodes = inspection.runtime.hosts().NodesOf(type); !nodes.empty()) {
     co_return absl::FailedPreconditionError(absl::StrCat("the type ", type, " is hosted on ",
                                                          absl::StrJoin(nodes, ", "),

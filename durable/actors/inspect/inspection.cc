@@ -10,8 +10,8 @@
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/json_messages.h"
+#include "durable/actors/owner/call_checks.h"
 #include "durable/actors/reserved_types.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe::durable {
@@ -31,8 +31,6 @@ int64_t Inspection::WallMillis() const { return absl::ToUnixMillis(router.execut
 
 Duration Inspection::HostTimeout() const { return std::min(TimeLeft() / 2, kMaxHostWait); }
 
-absl::Status Inspection::CheckVersion() const { return router.CheckClusterVersion(kActorsVersion, "virtual actors"); }
-
 absl::Status Inspection::CheckActor(const std::string& name) const {
   if (!IsVirtualName(name)) {
     return absl::InvalidArgumentError(
@@ -40,7 +38,7 @@ absl::Status Inspection::CheckActor(const std::string& name) const {
   }
   if (IsReservedActorType(TypeOfActor(name))) return ReservedTypeError(name);
   const absl::Status valid = CheckVirtualName(name);
-  return valid.ok() ? CheckVersion() : absl::InvalidArgumentError(CauseOf(valid));
+  return valid.ok() ? CheckShardsKnown(router) : absl::InvalidArgumentError(CauseOf(valid));
 }
 
 absl::Status Inspection::CheckType(const std::string& type) const {
@@ -48,7 +46,7 @@ absl::Status Inspection::CheckType(const std::string& type) const {
     return absl::InvalidArgumentError(
         absl::StrCat(QuotedExcerpt(type), " is not a type; give the part of a name before its colon"));
   }
-  return IsReservedActorType(type) ? ReservedTypeError(type) : CheckVersion();
+  return IsReservedActorType(type) ? ReservedTypeError(type) : CheckShardsKnown(router);
 }
 
 size_t EntriesOf(uint32_t page_size) {

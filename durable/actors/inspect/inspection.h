@@ -37,8 +37,7 @@ struct Inspection {
   int64_t WallMillis() const;
   Duration TimeLeft() const { return deadline - Now(); }
   Duration HostTimeout() const;
-  absl::Status CheckVersion() const;
-  // These two also check the version.
+  // These two also fail until the node has the cluster map.
   absl::Status CheckActor(const std::string& name) const;
   absl::Status CheckType(const std::string& type) const;
 };

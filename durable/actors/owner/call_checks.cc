@@ -16,6 +16,7 @@
 #include "durable/actors/hosts/host_directory.h"
 #include "kvstore/keyspace/request_id.h"
 #include "kvstore/service/router.h"
+#include "kvstore/service/shards_unknown.h"
 
 namespace troupe::durable {
 namespace {
@@ -133,11 +134,8 @@ absl::Status CheckQueuedPayload(const actor::v1::Call& call) {
                                   " bytes, and the limit for an inbox is ", kMaxQueuedPayloadBytes));
 }
 
-absl::Status CheckVersionForCall(const Router& router, uint32_t needed, const std::string& what) {
-  const absl::Status version = router.CheckClusterVersion(needed, what);
-  if (version.ok()) return absl::OkStatus();
-  return Undelivered(absl::IsUnavailable(version) ? CallError::HOST_UNAVAILABLE : CallError::UPGRADE_NEEDED,
-                     version.message());
+absl::Status CheckShardsKnown(const Router& router) {
+  return router.routes().knows_shards() ? absl::OkStatus() : ShardsUnknown();
 }
 
 }  // namespace troupe::durable

@@ -2,7 +2,6 @@
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_CALL_CHECKS_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_CALL_CHECKS_H_
 
-#include <cstdint>
 #include <string>
 
 #include "absl/status/status.h"
@@ -15,10 +14,6 @@ class Router;
 namespace troupe::durable {
 
 class HostDirectory;
-
-inline bool IsForShard(const pb::OwnerCall& call) {
-  return call.kind() == pb::OwnerCall::PAUSE || call.kind() == pb::OwnerCall::RESUME;
-}
 
 inline bool IsUserMessage(const pb::OwnerCall& call) {
   return call.kind() == pb::OwnerCall::ASK || call.kind() == pb::OwnerCall::TELL;
@@ -33,8 +28,8 @@ absl::Status CheckDeclaredMethod(const HostDirectory& hosts, const pb::OwnerCall
 absl::Status CheckPublicMethod(const HostDirectory& hosts, const std::string& type, const std::string& method);
 // The size limit for a message that an inbox must store.
 absl::Status CheckQueuedPayload(const actor::v1::Call& call);
-// Router::CheckClusterVersion with the error of a call.
-absl::Status CheckVersionForCall(const Router& router, uint32_t needed, const std::string& what);
+// UNAVAILABLE, without a CallError, until this node can tell which shard has an actor.
+absl::Status CheckShardsKnown(const Router& router);
 
 }  // namespace troupe::durable
 

@@ -8,7 +8,6 @@
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/owner/shard_owner.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
@@ -37,7 +36,7 @@ Task<> CensusTaker::Handle(CensusTick, Context& context) {
   const bool paused = std::exchange(writes_, state.rows.writes) == state.rows.writes;
   revision_ = state.rows.revision;
   const bool is_time = (paused && !state.rows.capped) || context.Now() - counted_at_ >= kBusyRecountInterval;
-  if ((!state.counted || (state.inexact && is_time)) && env_.router.routes().shared_map()->version >= kActorsVersion) {
+  if (!state.counted || (state.inexact && is_time)) {
     (co_await Count()).IgnoreError();
     counted_at_ = context.Now();
     state = census_->state();

@@ -13,7 +13,7 @@ namespace troupe::durable {
 Task<ClusterCounts> CountActorsOfCluster(Cluster& cluster, const VirtualRouter& router, Duration timeout) {
   std::vector<Future<pb::NodeCounts>> reports;
   for (const swim::Member& member : cluster.Members()) {
-    const auto endpoint = cluster.Lookup<VirtualEndpoint>(CountingEndpointName(member.node.name));
+    const auto endpoint = cluster.Lookup<VirtualEndpoint>(EndpointName(member.node.name));
     if (endpoint.ok()) reports.push_back(endpoint->Ask(pb::CountActors(), timeout));
   }
   ClusterCounts counts;

@@ -7,7 +7,6 @@
 
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/tombstone_sweep.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
@@ -15,11 +14,9 @@
 namespace troupe::durable {
 
 Task<> ExpirySweeper::Handle(SweepShards, Context& context) {
-  if (router_.routes().shared_map()->version >= kActorsVersion) {
-    // The next pass makes up for one that fails.
-    for (const ShardId shard : owners_.Shards()) (co_await Sweep(shard, context)).IgnoreError();
-    for (const ShardId shard : owners_.Shards()) (co_await SweepTombstones(router_, shard)).IgnoreError();
-  }
+  // The next pass makes up for one that fails.
+  for (const ShardId shard : owners_.Shards()) (co_await Sweep(shard, context)).IgnoreError();
+  for (const ShardId shard : owners_.Shards()) (co_await SweepTombstones(router_, shard)).IgnoreError();
   context.After(kInterval, SweepShards{});
 }
 

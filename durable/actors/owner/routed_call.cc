@@ -9,7 +9,6 @@
 #include "durable/actors/activation/cycle_probes.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/hosts/virtual_endpoint.h"
-#include "durable/actors/owner/call_checks.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/shard_owner.h"
 #include "kvstore/keyspace/split_error.h"
@@ -70,14 +69,13 @@ VirtualRouter::RoutedCall::~RoutedCall() {
 
 ShardId VirtualRouter::RoutedCall::CurrentShard() const {
   const auto first = static_cast<ShardId>(call_.shard());
-  return routes().HasSplit(first) && !IsForShard(call_) ? router_.ShardOf(call_.call().actor()) : first;
+  return routes().HasSplit(first) ? router_.ShardOf(call_.call().actor()) : first;
 }
 
 void VirtualRouter::RoutedCall::Attempt(int last, Routes::Tried tried, const absl::Status& refusal) {
   if (!attempts_.BeginAfter(last)) return;
   const int attempt = last + 1;
   const ShardId shard = CurrentShard();
-  if (IsForShard(call_) && routes().HasSplit(shard)) return Finish(SplitError(shard));
   if (shard_.exchange(shard) != shard) tried = {};
   const absl::StatusOr<Routes::Target> target = routes().Find(shard, tried);
   if (!target.ok()) {
@@ -96,9 +94,7 @@ void VirtualRouter::RoutedCall::Attempt(int last, Routes::Tried tried, const abs
              tried = std::move(tried)](CallResult&& result) mutable {
         self->OnResult(attempt, shard, replica, std::move(tried), std::move(result));
       });
-  // A pause must hold at the leader that confirms it, so its attempts do not overlap.
-  const bool may_overlap = call_.durable() && !IsForShard(call_);
-  if (!target->here && may_overlap && !watched_.exchange(true)) router_.WatchLeader(shared_from_this());
+  if (!target->here && call_.durable() && !watched_.exchange(true)) router_.WatchLeader(shared_from_this());
 }
 
 bool VirtualRouter::RoutedCall::FollowLeader() {
@@ -143,9 +139,7 @@ void VirtualRouter::RoutedCall::OnResult(int attempt, ShardId shard, raft::Repli
   if (!from_owner) router_.ForgetEndpoint(replica);
   if (IsSplitOf(result.status(), shard)) routes().LearnSplit(shard);
   const absl::Status error =
-      from_owner ? result.status()
-                 : ClassifyRouteError(result.status(),
-                                      "the owner of " + (IsForShard(call_) ? ShardName(shard) : call_.call().actor()));
+      from_owner ? result.status() : ClassifyRouteError(result.status(), "the owner of " + call_.call().actor());
   const CallError details = ErrorOfCall(error);
   if (from_owner && details.delivery() == CallError::DELIVERED) return Finish(error);
   const bool undelivered = details.delivery() == CallError::NOT_DELIVERED;

@@ -31,7 +31,7 @@ uint64_t NotNegative(int64_t count) { return static_cast<uint64_t>(std::max<int6
 
 int64_t RetryingSince(const pb::ActorQueue& inbox) {
   if (inbox.size() == 0 || inbox.blocked()) return 0;
-  // Release 0.6 sets only the second.
+  // The heads that release 0.6 has stored have only the second.
   return EarlierTime(inbox.retrying_since_ms(), inbox.failing_since_ms());
 }
 

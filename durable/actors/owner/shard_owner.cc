@@ -13,7 +13,6 @@
 #include "durable/actors/owner/tell_sender.h"
 #include "durable/actors/owner/virtual_router.h"
 #include "durable/actors/reserved_types.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 #include "support/invariants.h"
@@ -52,26 +51,12 @@ ActorTime ShardOwner::TimeOf(Context& context) const {
   return {absl::ToUnixMillis(env_.router.executor().WallTime()), shard_clock_ + elapsed_ms};
 }
 
-void ShardOwner::RefreshClusterVersion() {
-  auto& version = table_.settings().cluster_version;
-  if (version < kNewestClusterVersion) version = env_.router.routes().shared_map()->version;
-}
-
 void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Context& context) {
   if (!*leads_) return reply(NotOwnerError());
   table_.AdoptDirect(call.call().actor());
   if (call.kind() == pb::OwnerCall::ACTIVITY) return reply(ReportActivity(call.call().actor(), context));
   if (call.kind() == pb::OwnerCall::AWAIT_IDLE || call.kind() == pb::OwnerCall::AWAIT_COMMIT) {
     return AwaitStatusChange(call, std::move(reply), context);
-  }
-  if (call.kind() == pb::OwnerCall::PAUSE || call.kind() == pb::OwnerCall::RESUME) {
-    context.self().Forward(GateCall{std::move(call)}, std::move(reply));
-    return;
-  }
-  std::shared_ptr<void> hold;
-  if (call.kind() == pb::OwnerCall::DELIVER) {
-    hold = gate_.Admit(context.Now());
-    if (hold == nullptr) return reply(Undelivered(CallError::OVERLOADED, "deliveries are paused for a backup"));
   }
   const bool cancels = call.kind() == pb::OwnerCall::DELETE && table_.busy().contains(call.call().actor());
   if (kBusyActors.IsFull(table_.at_work(), kMaxBusyActors * scale_.memory, shard_) && !cancels) {
@@ -89,7 +74,7 @@ void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Con
     Later("poll", kCycleTickInterval, &ShardOwner::Poll, context);
     newly_asked_.insert(found.actor->name());
   }
-  found.actor->activation.Add({std::move(call), std::move(reply), std::move(hold)});
+  found.actor->activation.Add({std::move(call), std::move(reply)});
   found.needs_load ? Load(found.actor, {}, load, context) : Advance(found.actor, context);
 }
 
@@ -117,7 +102,6 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   const ActorTime now = TimeOf(context);
   const HostsVersion hosts = HostsOf(*actor);
   const std::string_view type = TypeOfActor(actor->name());
-  RefreshClusterVersion();
   const OwnerSettings& settings = table_.settings();
   const bool backlogged = durable && actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open();
   ActorConditions conditions{shortage_, hosts, backlogged, !*leads_};

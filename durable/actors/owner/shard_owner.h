@@ -26,7 +26,6 @@
 #include "durable/actors/owner/activation_table.h"
 #include "durable/actors/owner/backlog.h"
 #include "durable/actors/owner/congestion.h"
-#include "durable/actors/owner/delivery_gate.h"
 #include "durable/actors/owner/due_window.h"
 #include "durable/actors/owner/full_actors.h"
 #include "durable/actors/owner/owner_table.h"
@@ -45,10 +44,6 @@ struct WakeActor {
 // The term has ended. The owner stops once its actors that are not durable have handled their accepted tells.
 struct ResignShard {
   static constexpr bool kControl = true;
-};
-struct GateCall {
-  using Result = actor::v1::Reply;
-  pb::OwnerCall call;
 };
 // Commits bound how many of these are under way.
 struct DueChanged {
@@ -76,7 +71,6 @@ class ShardOwner : public Actor<ShardOwner> {
   void Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(const WakeActor& wake, Reply<void> loaded, Context& context);
   void Handle(DueChanged changed, Context& context);
-  Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(pb::CycleProbe probe, Context& context);
   void Handle(const OwnerTimer& timer, Context&) { timer.action(); }
   void Handle(ResignShard, Context& context);
@@ -93,7 +87,6 @@ class ShardOwner : public Actor<ShardOwner> {
   void EvictCached(Context& context);
 
   ActorTime TimeOf(Context& context) const;
-  void RefreshClusterVersion();
   void Advance(const ActorPtr& actor, Context& context);
   HostsVersion HostsOf(const OwnedActor& actor) const;
   // Calls `take` with the outcome and advances the actor, unless it has been aborted.
@@ -150,7 +143,6 @@ class ShardOwner : public Actor<ShardOwner> {
   const std::shared_ptr<const std::atomic<bool>> leads_;
   const std::shared_ptr<ShardCensus> census_;
   ActivationTable table_;
-  DeliveryGate gate_;
   DiskShortage shortage_;
   FullActors full_;
   std::map<std::string, std::pair<Instant, TimerId>> timers_;

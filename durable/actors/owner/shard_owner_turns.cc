@@ -39,7 +39,6 @@ bool ShardOwner::TryRunDirectly(pb::OwnerCall& call, Reply<actor::v1::Reply>& re
   if (direct == nullptr) return false;
   direct->ask.call = std::move(call);
   direct->ask.reply = std::move(reply);
-  RefreshClusterVersion();
   const int64_t wall_ms = absl::ToUnixMillis(env_.router.executor().WallTime());
   pb::TurnBatch batch = BatchOfDirectCall(direct->ask, table_.identity(), wall_ms);
   context.Then(SendBatch(std::move(batch), direct->ask.reply.deadline(), direct->target, context),
@@ -68,7 +67,6 @@ Future<pb::TurnResults> ShardOwner::SendBatch(pb::TurnBatch&& batch, Instant dea
 
 void ShardOwner::OnTurns(OwnedActor& actor, absl::StatusOr<pb::TurnResults>&& results, Context& context) {
   if (results.ok() && !results->results().empty()) SetStage(actor, InboxStage::kNone);  // it has had its turn
-  if (results.ok() && actor.target.endpoint) results->mutable_host()->set_node(actor.target.node);  // for release 0.4
   const std::shared_ptr<const pb::HostId> before = actor.activation.instance().host;
   actor.activation.OnTurns(std::move(results), TimeOf(context));
   if (actor.activation.instance().host != before) env_.hosts.DropInstance(actor.name(), before.get());

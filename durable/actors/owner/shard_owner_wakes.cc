@@ -10,7 +10,6 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/owner/shard_owner.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 #include "support/invariants.h"
@@ -23,7 +22,6 @@ constexpr size_t kMaxBusyForWakes = 8192;
 // Limits the rate at which actors are loaded from the due index.
 constexpr size_t kMaxConcurrentWakes = 8;
 constexpr Duration kWakeRetryPause = absl::Milliseconds(200);
-constexpr Duration kVersionPollInterval = absl::Seconds(5);
 // A wall clock that jumps ahead is noticed within this time.
 constexpr Duration kLongestWakeTimer = absl::Seconds(10);
 // The actors of a type that may wait at hosts with stored messages: from all shards, and at least from each.
@@ -75,10 +73,6 @@ void ShardOwner::RetryWake(const std::string& actor, const absl::Status& cause, 
 
 void ShardOwner::ScanDue(const std::string& type, const std::string& after, Context& context) {
   const auto retry = [type, after](ShardOwner& self, Context& later) { self.ScanDue(type, after, later); };
-  // The map may be behind, so an older version does not prove that the index is empty.
-  if (const auto map = env_.router.routes().shared_map(); map->version < kActorsVersion) {
-    return Later("scan " + type, map->epoch == 0 ? kWakeRetryPause : kVersionPollInterval, retry, context);
-  }
   const std::string prefix = type.empty() ? "" : BacklogPrefix(type);
   ScanShard scan =
       ScanOfActorRows(prefix, std::max(after, prefix), type.empty() ? DueWindow::kKeysPerScan : Backlog::kMaxNames);

@@ -14,7 +14,6 @@
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/routed_call.h"
 #include "durable/actors/rows/actor_rows.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/links/raft_links.h"
 #include "kvstore/service/router.h"
@@ -111,8 +110,6 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
       inbox_capacity = hosts_.catalog().InboxCapacityOf(TypeOfActor(call.call().actor()));
     }
     if (inbox_capacity != 0 && call.sender().empty()) {
-      const absl::Status upgraded = CheckVersionForCall(router_, kJobOptionsVersion, "a type with an inbox capacity");
-      if (!upgraded.ok()) return done(rejection(upgraded));
       call.set_inbox_capacity(inbox_capacity);
     }
     std::make_shared<RoutedCall>(*this, std::move(call), deadline - router_.executor().Now(), std::move(done))
@@ -177,16 +174,10 @@ absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
     return Undelivered(CallError::OVERLOADED,
                        "this node has too many calls to virtual actors in flight: retry shortly");
   }
-  if (!upgraded_) {
-    absl::Status version = CheckVersionForCall(router_, kActorsVersion, "calling a virtual actor");
-    if (!version.ok()) return version;
-    upgraded_ = true;
+  if (const absl::Status known = CheckShardsKnown(router_); !known.ok()) {
+    return Undelivered(CallError::HOST_UNAVAILABLE, known.message());
   }
   call.set_durable(true);
-  if (IsForShard(call)) {
-    if (call.shard() < router_.map().end()) return absl::OkStatus();
-    return Undelivered(CallError::MALFORMED, absl::StrCat("there is no shard ", call.shard()));
-  }
   const std::string& name = call.call().actor();
   if (absl::Status valid = CheckVirtualName(name); !valid.ok()) return valid;
   call.set_shard(ShardOf(name));

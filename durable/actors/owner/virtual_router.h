@@ -77,7 +77,6 @@ class VirtualRouter final : public VirtualCalls {
   Router& router_;
   HostDirectory& hosts_;
   OwnerTable& owners_;
-  mutable std::atomic<bool> upgraded_ = false;  // a cluster's version never falls
   std::atomic<size_t> calls_ = 0;
   std::atomic<uint64_t> next_ask_;
   std::atomic<bool> stopping_ = false;

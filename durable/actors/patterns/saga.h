@@ -53,7 +53,7 @@ class SagaPlan {
   SagaPlan& Step(std::string participant, const Message& action, const Message& compensation, Duration timeout);
   // A step that cannot be undone, such as the last. It has no timeout, since it could still take effect afterwards.
   SagaPlan& Step(std::string participant, const Message& action);
-  // The same for an SDK's actor. These need cluster version 11.
+  // The same for an SDK's actor.
   SagaPlan& Step(std::string participant, const JsonMessage& action, const JsonMessage& compensation, Duration timeout);
   SagaPlan& Step(std::string participant, const JsonMessage& action);
 

@@ -4,12 +4,12 @@
 //   SystemKind::kActor     h{NAME}               ActorHead
 //                          q{NAME}iSEQUENCE      QueuedMessage in the inbox
 //                          q{NAME}oSEQUENCE      QueuedMessage in the outbox
-//                          r{NAME}REMINDER       a decimal sequence number: see activation/inbox_overflow.h
-//                          w{NAME}TIMESEQUENCE   QueuedMessage: see activation/timed_requests.h
+//                          r{NAME}REMINDER       a decimal sequence number: see ../activation/inbox_overflow.h
+//                          w{NAME}TIMESEQUENCE   QueuedMessage: see ../activation/timed_requests.h
 //                          x{NAME}SEQUENCE       QueuedMessage, as a dead letter
 //                          s{NAME}               empty: the head has a suspension
 //                          e{NAME}SEQUENCE       troupe.actor.v1.Event, or several: see journal_rows.h
-//                          d{NAME}NUMBER         a data row: see turn_rows.h
+//                          d{NAME}NUMBER         a data row: see ../turn_rows.h
 //                          g{TAG}                the deleted topics and pools of TAG's bucket: see tombstones.h
 //                          t{NAME}rCLIENTSEQ     ExpiringRow: a receipt that did not fit into the head
 //                          t{NAME}kKEY           ExpiringRow: the receipt of an idempotency key
@@ -21,7 +21,7 @@
 // hash of the key and the user's name. A worker's state is JSON with the type name "json"; the states of sagas and
 // projections are in patterns.proto.
 //
-// A row that an earlier release would misread must be known to durable/messaging/row_versions.h.
+// A row that the previous release would misread must wait for a new cluster version, and so for a new backup format.
 #ifndef TROUPE_DURABLE_ACTORS_ROWS_ACTOR_ROWS_H_
 #define TROUPE_DURABLE_ACTORS_ROWS_ACTOR_ROWS_H_
 
@@ -100,7 +100,8 @@ std::optional<std::string> SenderOfMarkKey(std::string_view key);
 
 // False for a head that is kept only for its receipts, its open requests, or the numbers of a deleted journal.
 bool HoldsData(const pb::ActorHead& head);
-// False if release 0.5, which does not keep those counts, may have accepted an outcome since they were written.
+// False for a stored head that release 0.5 has changed since the counts were written, as it may have accepted an
+// outcome without counting it.
 inline bool CountsOutcomes(const pb::ActorHead& head) { return head.outcomes().inbox_last() == head.inbox().last(); }
 // Whether replacing or cancelling its reminder removes the message from the inbox.
 inline bool IsRevocableTick(const pb::QueuedMessage& message) {

@@ -12,7 +12,7 @@ namespace {
 constexpr size_t kMaxTopicEventsInRow = 50;
 // Reading one event reads its whole row.
 constexpr size_t kMaxSharedRowBytes = 16 << 10;
-// No protobuf begins with this. So release 0.3 reports an error for such a row, and cannot miss its events silently.
+// No protobuf begins with this, so a list cannot be mistaken for a single event.
 constexpr char kEventListMarker = '\0';
 
 }  // namespace

@@ -31,14 +31,12 @@ struct GetContent {
 // The replica's content differs from that of most others, so it is to be replaced.
 struct Distrust {};
 
-// A part of one bucket, as it was at one moment.
+// A part of a shard's keys or system rows, as it was at one moment.
 struct BucketPart {
   std::vector<KeyRecord> records;  // also those that have expired
   bool more = false;
-  uint64_t clock = 0;  // the shard's
-  bool same = false;   // the bucket has the hash that is known, and was not read
-  // The key after which the next part of a bucket begins, or the cursor of a pass. Earlier releases leave it empty.
-  std::string next = {};
+  uint64_t clock = 0;                 // the shard's
+  std::string next = {};              // the cursor of a pass
   std::vector<uint64_t> hashes = {};  // see ShardPass
 };
 // A step of one pass over the users' keys of all buckets.
@@ -48,15 +46,15 @@ struct ShardPass {
   // If there are any, the keys are added to these hashes of the requested bucket and those after it, and not returned.
   std::vector<uint64_t> hashes = {};
 };
+// Reads either system rows or a step of a pass.
 struct ReadBucketPart {
   using Result = BucketPart;
   uint64_t view = 0;  // held by a scan (ScanShard)
   int bucket = 0;
-  std::string after = {};  // the last key of the part before
-  std::optional<uint64_t> known_hash = std::nullopt;
-  // Reads the system rows of the bucket's whole shard instead, beginning after this kind and the key `after`.
+  std::string after = {};  // the key of the last system row of the part before
+  // Reads the system rows of the bucket's whole shard, beginning after this kind and the key `after`.
   std::optional<SystemKind> system_rows_after = std::nullopt;
-  std::optional<ShardPass> pass = std::nullopt;  // from cluster version 9 on
+  std::optional<ShardPass> pass = std::nullopt;
 };
 
 }  // namespace troupe

@@ -258,14 +258,7 @@ absl::StatusOr<ScanResult> StateReader::FinishPin(uint64_t id, Page page, Instan
 absl::StatusOr<BucketPart> StateReader::RunBucketRead(StateView& view, const ReadBucketPart& read) {
   if (read.pass.has_value()) return RunShardPass(view, read.bucket, *read.pass);
   if (read.system_rows_after.has_value()) return ReadSystemRowsPart(view, *read.system_rows_after, read.after);
-  if (read.known_hash.has_value() && read.after.empty()) {
-    const absl::StatusOr<std::optional<ContentHash>> hash = HashBucket(view, read.bucket);
-    if (!hash.ok()) return hash.status();
-    if (hash->has_value() && (*hash)->hash == *read.known_hash) return BucketPart{.same = true};
-  }
-  absl::StatusOr<BucketPage> page = troupe::ReadBucket(view, read.bucket, read.after, kMaxPageBytes);
-  if (!page.ok()) return page.status();
-  return BucketPart{.records = std::move(page->records), .more = page->more, .next = std::move(page->last_key)};
+  return absl::InvalidArgumentError("a read of a view needs a pass or a kind of system rows");
 }
 
 }  // namespace troupe::replica

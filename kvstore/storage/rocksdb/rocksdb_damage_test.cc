@@ -87,8 +87,8 @@ class TableDamageTest : public StoresFixture {
     const auto view = store.OpenView(kState);
     if (!view.ok()) return results;
     results["snapshot"] = ReadSnapshot(**view);
-    const auto hash = HashBucket(**view, Bucket());
-    results["verify"] = hash.ok() ? absl::StatusOr<uint64_t>(hash->value().hash) : hash.status();
+    const auto keys = ReadUserKeys(**view, "", SIZE_MAX);
+    results["backup"] = keys.ok() ? absl::StatusOr<uint64_t>(RowDigest().Add(keys->records)) : keys.status();
     const auto list = (**view).Scan({SlotOf("tag"), SlotOf("tag")}, {.max_entries = SIZE_MAX, .max_bytes = SIZE_MAX});
     results["list"] = list.ok() ? absl::StatusOr<uint64_t>(RowDigest().Add(list->entries)) : list.status();
     return results;

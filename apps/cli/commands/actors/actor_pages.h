@@ -60,12 +60,6 @@ ExitCode PrintActorPages(CommandCall call,
     request.set_page_size(static_cast<uint32_t>(wanted));
     const absl::StatusOr<Response> page = (call.virtual_actors->*read)(request, call.invocation.settings.timeout);
     if (!page.ok()) return ActorRequestFailed(call, page.status(), name);
-    if constexpr (requires { request.needing_attention(); }) {
-      if (request.needing_attention() && page->summaries_size() != page->actors_size()) {
-        return call.print.Error("--attention: the node runs release 0.3; upgrade it, or choose another with --endpoint",
-                                ExitCode::kRefused);
-      }
-    }
     const absl::StatusOr<int> printed = print_items(table, *page);
     table.Print(call.print);
     if (call.print.interrupted()) return call.print.Interrupted();

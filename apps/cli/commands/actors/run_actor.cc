@@ -63,14 +63,8 @@ ExitCode ListActorTypes(CommandCall call) {
   const auto listed = call.virtual_actors->ListTypes(call.invocation.settings.timeout);
   if (!listed.ok()) return call.print.Failed(listed.status(), Effect::kReads);
   Table table = ActorTypeTable();
-  for (actor::v1::VirtualTypeInfo type : listed->types()) {
-    if (!listed->counted()) type.set_incomplete(type.durable());
-    PrintActorItem(call.print, table, type);
-  }
+  for (const actor::v1::VirtualTypeInfo& type : listed->types()) PrintActorItem(call.print, table, type);
   table.Print(call.print);
-  if (!listed->counted() && !listed->types().empty() && call.print.format() == Format::kTable) {
-    call.print.Note("note: the node runs release 0.3, which reports neither workers nor counts");
-  }
   if (!listed->unreachable_nodes().empty()) {
     call.print.Note(absl::StrCat("note: ", Harmless(absl::StrJoin(listed->unreachable_nodes(), ", ")),
                                  " cannot be asked now; hosts and types may be missing here"));

@@ -75,13 +75,14 @@ TEST_F(ActorCommandsTest, TellNamesTheNodeAndTakesAnOptionalPayload) {
 
 TEST_F(ActorCommandsTest, SendsNoPayloadThatIsUnreadableOrNotUtf8) {
   EXPECT_THAT(Do("ask a M @/no/such/file"), testing::AllOf(HasSubstr("cannot read the file"), EndsWith("|2")));
-  EXPECT_THAT(Do("ask a M \\xff"), HasSubstr("the payload is not UTF-8; the message was not delivered"));
+  EXPECT_THAT(Do("ask a M \\xff"),
+              testing::AllOf(HasSubstr("is not UTF-8 text"), HasSubstr("; the message was not delivered")));
   EXPECT_THAT(actors_.asks, IsEmpty());
 }
 
 TEST_F(ActorCommandsTest, SkipsAByteOrderMarkAndExplainsUtf16) {
   EXPECT_EQ(Do("tell a M -", "\xef\xbb\xbf{\"n\":1}\r\n"), "OK  queued on n1\n||0");
-  EXPECT_THAT(Do("tell a M -", std::string("{\0}\0", 4)), HasSubstr("iconv -f UTF-16LE"));
+  EXPECT_THAT(Do("tell a M -", std::string("{\0}\0", 4)), HasSubstr("if it is UTF-16"));
   ASSERT_EQ(actors_.tells.size(), 1);
   EXPECT_EQ(actors_.tells[0].json(), "{\"n\":1}\r\n");
 }
@@ -219,8 +220,6 @@ TEST_F(ActorCommandsTest, ListsTheTypesInEveryFormat) {
       R"(types { name: "cart" durable: true backlog: 1500 dead_letters: 2 incomplete: true } counted: true)");
   EXPECT_THAT(Do("actor list"),
               EndsWith("cart  yes            0       0   1,500+    2+         0+       0+  -      -\n||0"));
-  virtual_.types = std::string(R"(types { name: "cart" durable: true })");
-  EXPECT_THAT(Do("actor list"), testing::AllOf(HasSubstr("0+"), HasSubstr("release 0.3")));
   virtual_.types = std::string(R"(unreachable_nodes: "n3")");
   EXPECT_EQ(Do("actor list"), "|note: n3 cannot be asked now; hosts and types may be missing here\n|0");
 }
@@ -315,7 +314,7 @@ TEST_F(ActorCommandsTest, SkipsAMessageByItsNumber) {
   EXPECT_EQ(Do("actor skip counter:a 8 -o json"), "{\"actor\":\"counter:a\",\"skipped\":8,\"dead_letter\":false}\n||0");
   EXPECT_THAT(Do("actor skip counter:a"), EndsWith("safe to repeat with NUMBER 7\n|4"));
   EXPECT_EQ(Do("actor skip counter:a"), "|error: the inbox of counter:a is empty\n|1");
-  EXPECT_THAT(Do("actor skip counter:a"), testing::AllOf(HasSubstr("release 0.3"), EndsWith("|5")));
+  EXPECT_THAT(Do("actor skip counter:a"), testing::AllOf(HasSubstr("just been emptied"), EndsWith("|5")));
 }
 
 TEST_F(ActorCommandsTest, ListsTheDeadLettersOfATypeWithTheirActors) {
@@ -341,11 +340,9 @@ TEST_F(ActorCommandsTest, ReplaysATypePageByPage) {
 }
 
 TEST_F(ActorCommandsTest, ListsTheActorsThatNeedAttention) {
-  virtual_.answers = {
-      std::string(R"(actors: "counter:a" summaries { actor: "counter:a" backlog: 2 suspended: true last_error: "e" })"),
-      std::string(R"(actors: "counter:a")")};
+  virtual_.answers = {std::string(
+      R"(actors: "counter:a" summaries { actor: "counter:a" backlog: 2 suspended: true last_error: "e" })")};
   EXPECT_EQ(Do("actor list counter --attention -o plain"), "counter:a\t2\t0\tyes\tno\te\n||0");
-  EXPECT_THAT(Do("actor list counter --attention"), testing::AllOf(HasSubstr("release 0.3"), EndsWith("|5")));
 }
 
 TEST_F(ActorCommandsTest, DeletesAnActorAndForgetsAType) {

@@ -156,10 +156,7 @@ ExitCode RunActorSkip(CommandCall call) {
       return call.print.Error(absl::StrCat("the inbox of ", Harmless(name), " is empty"), ExitCode::kNo);
     }
     number = described->inbox().first_number();
-    if (number == 0) {
-      return call.print.Error("the inbox has just been emptied, or the node runs release 0.3 and needs an upgrade",
-                              ExitCode::kRefused);
-    }
+    if (number == 0) return call.print.Error("the inbox has just been emptied", ExitCode::kRefused);
   } else if (!absl::SimpleAtoi(words[1].text, &number) || number == 0) {
     return UsageError(call, "messages are numbered from 1; omit NUMBER for the first in the inbox");
   }

@@ -17,7 +17,6 @@ namespace troupe {
 
 inline std::string OrDash(const std::string& text) { return text.empty() ? "-" : Harmless(text); }
 
-// Nodes up to release 0.6 report no sizes, which a client cannot tell from a size of 0.
 inline std::string SizeOrDash(uint64_t bytes) { return bytes == 0 ? "-" : SizeText(bytes); }
 
 // Adds a row for people, or prints the same cells with tabs between them for programs.

@@ -96,12 +96,6 @@ TEST_F(PlacementCommandsTest, StatusWaitsForBalance) {
                                                    HasSubstr("|waiting: not balanced, 2 moves"), EndsWith("|0")));
 }
 
-TEST_F(PlacementCommandsTest, StatusOfAnOldNodeHasNoBalanceToWaitFor) {
-  api_.status.healthy = true;
-  EXPECT_THAT(Run("status; status -o json"), AllOf(Not(HasSubstr("balanced")), EndsWith("||0")));
-  EXPECT_THAT(Run("status --wait=balanced"), AllOf(HasSubstr("release 0.2"), EndsWith("|5")));
-}
-
 TEST_F(PlacementCommandsTest, RebalanceShowsNodesAndMoves) {
   placement_.placements = {Parse<Placement>(R"(
       epoch: 7 replication_factor: 3 leader_moves: 4 map_nodes: [ 'n1', 'n2' ] map_leader: 'n2' warnings: 'a\033[2J'

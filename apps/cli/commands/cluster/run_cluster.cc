@@ -121,7 +121,7 @@ absl::StatusOr<KvApi::ClusterStatus> AwaitStatus(CommandCall call, bool for_bala
   auto status = call.api.GetStatus(settings.timeout);
   const auto done = [&] {
     if (absl::IsUnauthenticated(status.status()) || absl::IsPermissionDenied(status.status())) return true;
-    return status.ok() && (for_balance ? status->balanced || !ReportsPlacement(*status) : status->healthy);
+    return status.ok() && (for_balance ? status->balanced : status->healthy);
   };
   while (!done() && absl::Now() + kLookAgain < deadline && !call.print.interrupted()) {
     if (for_balance && status.ok()) progress.Show("waiting: " + BalanceText(*status) + space.Clause());
@@ -326,7 +326,7 @@ ExitCode ForEachActor(CommandCall call, KvApi::ActorQuery query,
   return ExitCode::kDone;
 }
 
-// Whether the actor is part of the node itself. The type tells, also on nodes of older releases. Troupe's library
+// Whether the actor is part of the node itself. The type tells. Troupe's library
 // classes are the exception, because only applications spawn them: Supervisor, and templates such as Pool<Worker>.
 static bool IsSystemActor(const KvApi::ActorView& actor) {
   const bool from_library = actor.type == "troupe::Supervisor" || actor.type.find('<') != std::string::npos;
@@ -401,12 +401,6 @@ static ExitCode RunStatus(CommandCall call) {
   if (waiting.has_value()) status = *waiting;
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
   if (for_balance && call.print.interrupted()) return call.print.Interrupted();
-  if (for_balance && !waiting.has_value() && !ReportsPlacement(*status)) {
-    return call.print.Error(
-        "--wait=balanced: the node runs release 0.2 or earlier, which does not rebalance; upgrade it, or use "
-        "--wait=healthy",
-        ExitCode::kRefused);
-  }
   ReportForeignEndpoints(call, *status);
   const bool can_finalize = !waiting.has_value() && UpgradeIsReady(call, *status);
   if (call.print.format() == Format::kJson) {

@@ -203,9 +203,8 @@ std::string RebalanceConsequence(CommandCall call) {
 absl::Status CheckRebalance(Invocation& invocation) {
   const bool replicas = invocation.Has("--replicas");
   const bool shards = invocation.Has("--shards");
-  // A node of release 0.5 would make one change and ignore the other.
+  // Each change can be refused by itself, so a command makes only one.
   if (replicas && shards) return absl::InvalidArgumentError("set --replicas and --shards in separate commands");
-  // The same holds for --pacing and a node of release 0.6.
   const bool pacing = invocation.Has("--pacing");
   if (pacing && (replicas || shards)) return absl::InvalidArgumentError("set --pacing in a command of its own");
   if ((!replicas && !shards && !pacing) || !invocation.Has("--watch")) return absl::OkStatus();
@@ -277,7 +276,7 @@ Command DefineRebalance() {
               "turns automatic splits off, even if N is the present number, and --shards=auto turns them on.\n"
               "The shards are equal in size when N is the initial number times a power of two. Shards cannot be\n"
               "merged. If N is the present number, a running split is withdrawn, unless it has sealed its shard\n"
-              "for the handover. That needs cluster version 15.\n\n"
+              "for the handover.\n\n"
               "Pacing slows a shard's large writes while one of its replicas catches up. With --pacing=off,\n"
               "writes keep their speed, but the replica may stay behind for as long as the load lasts.",
           .examples =

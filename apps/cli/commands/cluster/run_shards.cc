@@ -96,8 +96,8 @@ Command DefineShards() {
               "hexadecimal. BEHIND is the lag of the slowest replica, in log entries.\n"
               "A shard that splits is replaced by two with new numbers.\n\n"
               "SIZE is the estimated disk space of one replica, and HISTORY is the part of it that holds past\n"
-              "changes for watches. A dash means none, or that the nodes run release 0.6 or earlier. JSON has\n"
-              "them as size_bytes and history_bytes, and the plain format leaves them out.",
+              "changes for watches. A dash means none. JSON has them as size_bytes and history_bytes, and the\n"
+              "plain format leaves them out.",
           .examples = "shards\nshards 2"};
 }
 

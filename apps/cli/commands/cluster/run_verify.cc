@@ -127,13 +127,6 @@ class CopyComparison {
   uint64_t bytes_ = 0;
 };
 
-// A node of release 0.5 does not say which shard it has compared, but its cluster has never split.
-void NameUnsplitShard(uint32_t position, uint32_t shards, BackupApi::ShardCopies& copies) {
-  copies.shard_id = position;
-  copies.first_bucket = position * kBuckets / shards;
-  copies.last_bucket = (position + 1) * kBuckets / shards - 1;
-}
-
 ExitCode CompareAllShards(CommandCall call, uint32_t shards, CopyComparison& comparison) {
   CallWindow window;
   for (ShardWalk walk; !walk.done();) {
@@ -147,10 +140,9 @@ ExitCode CompareAllShards(CommandCall call, uint32_t shards, CopyComparison& com
     window.Run(results.size(), compare).IgnoreError();
     if (call.print.interrupted()) return call.print.Interrupted();
     for (uint32_t i = 0; i < results.size() && walk.position() == first + i; ++i) {
-      absl::StatusOr<BackupApi::ShardCopies>& copies = results[i];
+      const absl::StatusOr<BackupApi::ShardCopies>& copies = results[i];
       if (!copies.ok())
         return call.print.Failed(copies.status(), Printer::Effect::kReads, absl::StrCat("shard ", first + i));
-      if (copies->shards == 0) NameUnsplitShard(first + i, shards, *copies);
       shards = std::max(shards, copies->shards);
       const absl::StatusOr<bool> is_next = walk.Advance(copies->first_bucket, copies->last_bucket);
       if (!is_next.ok()) return call.print.Failed(is_next.status(), Printer::Effect::kReads);

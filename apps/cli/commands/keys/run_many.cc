@@ -82,8 +82,7 @@ Command DefineScan() {
           .details =
               "Like list --limit=0, but faster for many keys. Without --snapshot, each shard is read at its\n"
               "own point in time, provided that the scan takes under a minute and the shard keeps its leader.\n"
-              "With it, the scan cannot resume, so it fails if a node that serves it stops.\n"
-              "--from, --to, --reverse and --snapshot need cluster version 11.",
+              "With it, the scan cannot resume, so it fails if a node that serves it stops.",
           .examples = "scan\nscan user: --keys-only\nscan --from=a --to=n --snapshot"};
 }
 
@@ -134,7 +133,7 @@ Command DefineMset() {
           .summary = "write several keys, given as KEY VALUE pairs",
           .details =
               "Without --together, each key is written independently, and the keys that fail are reported.\n"
-              "With it, and below cluster version 11, all keys must have the same {tag}.",
+              "With it, all keys must have the same {tag}.",
           .examples = "mset a 1 b 2\nmset cart:7:total 12 cart:7:items 3 --together",
           .words_per_key = 2};
 }

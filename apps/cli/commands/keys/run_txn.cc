@@ -166,7 +166,7 @@ Command DefineTxn() {
               "  set KEY VALUE [--ttl=TIME|--lease=ID]\n"
               "  del [--prefix] KEY\n"
               "  incr KEY [BY]\n\n"
-              "All keys need the same {tag} if an operation is del --prefix, or below cluster version 11.\n\n"
+              "All keys need the same {tag} if an operation is del --prefix.\n\n"
               "Instead of flags, FILE (- for standard input) may hold the transaction as JSON:\n"
               "  {\"if\": [{\"key\": \"k\", \"version\": 3}],\n"
               "   \"then\": [{\"op\": \"set\", \"key\": \"k\", \"value\": \"v\"}],\n"

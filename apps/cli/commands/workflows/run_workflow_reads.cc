@@ -47,7 +47,7 @@ absl::StatusOr<ActorStatus> AwaitRunEnd(CommandCall call, const std::string& act
   absl::Time give_up = absl::InfiniteFuture();
   while (RunMayProgress(actor, status) && absl::Now() < end && !call.print.interrupted()) {
     absl::StatusOr<ActorStatus> next = AwaitRunCommit(call, actor, status.version(), end);
-    // An older node ignores after_version, and answers at once while the run is idle.
+    // An answer without news must not make this loop spin, however early it comes.
     const bool must_pause = !next.ok() || next->version() == status.version();
     if (next.ok()) {
       status = *std::move(next);

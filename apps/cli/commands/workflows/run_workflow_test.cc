@@ -290,7 +290,7 @@ TEST_F(WorkflowCommandsTest, TheExitCodeOfAWaitSaysHowTheRunHasEnded) {
   EXPECT_THAT(Do("workflow describe order 17 --wait"), AllOf(HasSubstr("revoked"), EndsWith("|5")));
 }
 
-TEST_F(WorkflowCommandsTest, PausesIfAnOlderNodeAnswersEarlyWithTheSameVersion) {
+TEST_F(WorkflowCommandsTest, PausesIfANodeAnswersEarlyWithTheSameVersion) {
   // This is both an ActorStatus and a DescribeActorResponse.
   virtual_.answers.assign(100, std::string(R"(version: 1 state { json: '{"workflow":1,"status":"running"}' })"));
   EXPECT_THAT(Do("workflow describe order 17 --wait=300ms"), EndsWith("the run has not finished, and continues\n|6"));

@@ -47,11 +47,11 @@ absl::StatusOr<std::string> ClientBackup::VerifyFiles(const std::string& node, a
   return response->damage();
 }
 
-absl::StatusOr<BackupApi::HeldShard> ClientBackup::Hold(uint32_t shard, bool live, absl::Duration timeout) {
+absl::StatusOr<BackupApi::HeldShard> ClientBackup::HoldShard(uint32_t position, absl::Duration timeout) {
   kv::v1::HoldShardRequest request;
-  request.set_shard(shard);
+  request.set_shard(position);
   request.set_with_system_rows(true);
-  request.set_live_position(live);
+  request.set_live_position(true);
   const auto response = calls_.Call(&BackupStub::HoldShard, request, {timeout});
   if (!response.ok()) return response.status();
   return HeldShardOf(*response);
@@ -64,21 +64,6 @@ absl::StatusOr<std::vector<BackupApi::HeldShard>> ClientBackup::OpenSnapshot(abs
   shards.reserve(static_cast<size_t>(response->shards_size()));
   for (const kv::v1::HoldShardResponse& shard : response->shards()) shards.push_back(HeldShardOf(shard));
   return shards;
-}
-
-absl::StatusOr<BackupApi::Part> ClientBackup::ReadBucket(const PartQuery& query, absl::Duration timeout) {
-  kv::v1::ReadBucketRequest request;
-  request.set_bucket(query.bucket);
-  request.set_moment(query.moment);
-  request.set_after(query.after);
-  if (query.known_hash.has_value()) request.set_known_hash(*query.known_hash);
-  auto response = calls_.Call(&BackupStub::ReadBucket, request, {timeout});
-  if (!response.ok()) return response.status();
-  return Part{.keys = TakeBackupKeys(*response),
-              .more = response->more(),
-              .same = response->same(),
-              .last_key = response->last_key(),
-              .leased_keys = response->leased_keys()};
 }
 
 absl::StatusOr<BackupApi::ShardPart> ClientBackup::ReadShard(const ShardQuery& query, absl::Duration timeout) {
@@ -167,20 +152,6 @@ absl::StatusOr<BackupApi::RestoreRecord> ClientBackup::RecordRestore(const Resto
   const auto response = calls_.Call(&BackupStub::TrackActorRestore, request, {timeout});
   if (!response.ok()) return response.status();
   return RestoreRecord{response->restore().id(), response->restore().description(), response->restore().finished()};
-}
-
-absl::Status ClientBackup::PauseDelivery(uint64_t token, absl::Duration pause, absl::Duration timeout) {
-  kv::v1::PauseDeliveryRequest request;
-  request.set_token(token);
-  request.set_pause_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(pause)));
-  return calls_.Call(&BackupStub::PauseDelivery, request, {timeout}).status();
-}
-
-absl::Status ClientBackup::ResumeDelivery(uint64_t token, absl::Duration timeout) {
-  kv::v1::ResumeDeliveryRequest request;
-  request.set_token(token);
-  // Safe to retry: at worst, a second attempt reports a good pause as broken.
-  return calls_.Call(&BackupStub::ResumeDelivery, request, {timeout}).status();
 }
 
 absl::StatusOr<std::string> ClientBackup::RestoreActorRows(std::span<const SystemRow> rows, absl::Duration timeout) {

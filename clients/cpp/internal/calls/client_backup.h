@@ -18,14 +18,8 @@ class ClientBackup final : public BackupApi {
 
   absl::StatusOr<ShardCopies> VerifyShard(uint32_t shard, uint64_t place, absl::Duration timeout) override;
   absl::StatusOr<std::string> VerifyFiles(const std::string& node, absl::Duration timeout) override;
-  absl::StatusOr<HeldShard> HoldShard(uint32_t shard, absl::Duration timeout) override {
-    return Hold(shard, /*live=*/false, timeout);
-  }
-  absl::StatusOr<HeldShard> HoldLiveShard(uint32_t position, absl::Duration timeout) override {
-    return Hold(position, /*live=*/true, timeout);
-  }
+  absl::StatusOr<HeldShard> HoldShard(uint32_t position, absl::Duration timeout) override;
   absl::StatusOr<std::vector<HeldShard>> OpenSnapshot(absl::Duration timeout) override;
-  absl::StatusOr<Part> ReadBucket(const PartQuery& query, absl::Duration timeout) override;
   absl::Status RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) override;
   absl::StatusOr<SystemPart> ReadSystemRows(const SystemQuery& query, absl::Duration timeout) override;
   absl::StatusOr<bool> RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) override;
@@ -36,14 +30,10 @@ class ClientBackup final : public BackupApi {
   absl::StatusOr<RestoredKeys> RestoreMissingKeys(const std::vector<Key>& keys, absl::Duration timeout) override;
   absl::StatusOr<RestoreRecord> RecordRestore(const RestoreRecord& record, uint64_t replaces,
                                               absl::Duration timeout) override;
-  absl::Status PauseDelivery(uint64_t token, absl::Duration pause, absl::Duration timeout) override;
-  absl::Status ResumeDelivery(uint64_t token, absl::Duration timeout) override;
   absl::StatusOr<std::string> RestoreActorRows(std::span<const SystemRow> rows, absl::Duration timeout) override;
   absl::StatusOr<ActorRestoreMark> TrackActorRestore(const ActorRestoreMark& reached, absl::Duration timeout) override;
 
  private:
-  absl::StatusOr<HeldShard> Hold(uint32_t shard, bool live, absl::Duration timeout);
-
   RetryingCalls& calls_;
 };
 

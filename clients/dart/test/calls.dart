@@ -317,18 +317,11 @@ void callTests() {
     expect([call.first.string('traceparent'), a.callCount, a.connectionCount], ['', 1, 1]);
   });
 
-  test('retention is sent only to a cluster that knows it', () async {
+  test('an update of a topic sends only the limits that are given', () async {
     final (client, a, _) = await startCluster();
-    final topic = client.topic('t');
-    for (final call in [() => topic.create(maxBytes: 1), () => topic.update(maxMessages: 1)]) {
-      final refused = expectThrows<RequestException>(call);
-      (await a.nextCall()).reply({'cluster_version': 10});
-      await refused;
-    }
-    final update = topic.update(maxAge: Duration.zero);
-    (await a.nextCall()).reply({'cluster_version': 11});
+    final update = client.topic('t').update(maxAge: Duration.zero);
     final Fields(:json) = ((await a.nextCall())..reply({'max_messages': '5', 'bytes': '0'})).request;
-    expect([json['max_age_ms'], json['max_bytes'], a.callCount], ['0', null, 4]);
+    expect([json['max_age_ms'], json['max_bytes'], a.callCount], ['0', null, 1]);
     expect(await update, (
       maxMessages: BigInt.from(5),
       maxAge: Duration.zero,

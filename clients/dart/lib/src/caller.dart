@@ -94,19 +94,6 @@ final class Caller {
     });
   }
 
-  /// Guards a request whose new fields an older node would ignore. Returns the options with the time that is left.
-  Future<CallOptions> requireClusterVersion(int version, String feature, CallOptions? options) async {
-    final clock = Stopwatch()..start();
-    final limits = await call('/troupe.kv.v1.KvService/GetLimits', {}, options);
-    if (limits.number('cluster_version') < version) {
-      throw RequestException(
-        Code.failedPrecondition,
-        '$feature needs cluster version $version; upgrade all nodes, and then run `troupe upgrade finalize`',
-      );
-    }
-    return remaining(options, clock);
-  }
-
   /// The options for the next step of a call that began when [clock] was started.
   CallOptions remaining(CallOptions? options, Stopwatch clock) {
     final left = timeoutOf(options) - clock.elapsed;

@@ -58,8 +58,6 @@ final class Connection {
   // The time that an announced frame may take, which does not count as silence.
   var _announced = Duration.zero;
   var _calledSinceHeard = false;
-  // A large frame on its way looks like silence.
-  var _blindToFrames = false;
   var _silentTicks = 0;
   var _lastId = 0;
   var _retired = false;
@@ -119,7 +117,7 @@ final class Connection {
     return call.result.future.whenComplete(timer.cancel);
   }
 
-  /// Whether the node reaches a quorum. Release 0.4 and older fail with [Code.notFound].
+  /// Whether the node reaches a quorum.
   Future<bool> serves(Duration timeout) async {
     final reply = await unary('/grpc.health.v1.Health/Check', {'service': 'troupe.majority'}, timeout, null);
     return reply.json['status'] == 'SERVING';
@@ -152,19 +150,10 @@ final class Connection {
     _channel.send(text, bytes);
   }
 
-  /// Release 0.4 and older announce no frames.
-  Future<void> _detectOldNode() async {
-    try {
-      await serves(heartbeatInterval * _maxSilentTicks);
-    } on Failure catch (failure) {
-      _blindToFrames = failure.error.code == Code.notFound;
-    }
-  }
-
   void _tick() {
     _sinceTick.reset();
     final inCall = _calledSinceHeard || _calls.values.any((each) => each is _UnaryCall);
-    final limit = inCall && !_blindToFrames ? _maxSilentTicksInCall : _maxSilentTicks;
+    final limit = inCall ? _maxSilentTicksInCall : _maxSilentTicks;
     if (!silence.isNegative && ++_silentTicks > limit) return _break('the node is silent');
     if (_retired && _calls.isEmpty) return close().ignore();
     _send({});
@@ -213,7 +202,6 @@ final class Connection {
       }
     } else if (frame.message('hello') != null && !_greeted.isCompleted) {
       _greeted.complete();
-      if (!_channel.showsProgress) unawaited(_detectOldNode());
     } else if (!_channel.showsProgress) {
       _announced = Duration(milliseconds: min(frame.number('next_bytes'), _maxFrameBytes) ~/ _slowestBytesPerMs);
     }

@@ -65,7 +65,7 @@ final class ConsumerBatch {
     : messages = page.list<Fields>('messages').map(StoredMessage._).toList(),
       next = page.uint64('next'),
       skipped = page.uint64('skipped'),
-      _cursor = page.optionalString('cursor'),
+      _cursor = page.uint64('cursor'),
       _rewinds = page.optionalString('rewinds');
 
   final List<StoredMessage> messages;
@@ -75,14 +75,13 @@ final class ConsumerBatch {
   final BigInt skipped;
   final DurableTopic _topic;
   final String _consumer;
-  // Nodes of release 0.3 do not say.
-  final String? _cursor;
+  final BigInt _cursor;
   final String? _rewinds;
 
   /// Moves the cursor past the messages, unless it has moved or was rewound since the fetch.
   Future<void> commit({CallOptions? options}) async {
-    if (_cursor == '$next') return;
-    final request = {'consumer': _consumer, 'next': '$next', 'if_cursor': ?_cursor, 'if_rewinds': ?_rewinds};
+    if (_cursor == next) return;
+    final request = {'consumer': _consumer, 'next': '$next', 'if_cursor': '$_cursor', 'if_rewinds': ?_rewinds};
     await _topic._write('CommitCursor', request, options);
   }
 }
@@ -96,20 +95,13 @@ final class DurableTopic {
 
   /// Returns false, and changes nothing, if the topic exists. It keeps 1,000,000 messages by default.
   ///
-  /// [maxAge], of at least a second, and [maxBytes] are further limits. They need cluster version 11.
-  Future<bool> create({int? maxMessages, Duration? maxAge, int? maxBytes, CallOptions? options}) async {
-    final request = _limits(maxMessages, maxAge, maxBytes);
-    final isNew = (maxAge ?? Duration.zero) != Duration.zero || (maxBytes ?? 0) != 0;
-    final rest = isNew ? await _caller.requireClusterVersion(11, 'retention by age or bytes', options) : options;
-    return (await _write('CreateTopic', request, rest)).flag('created');
-  }
+  /// [maxAge], of at least a second, and [maxBytes] are further limits.
+  Future<bool> create({int? maxMessages, Duration? maxAge, int? maxBytes, CallOptions? options}) async =>
+      (await _write('CreateTopic', _limits(maxMessages, maxAge, maxBytes), options)).flag('created');
 
-  /// Changes the given limits, where zero means the default, and keeps the others. It needs cluster version 11.
-  Future<Retention> update({int? maxMessages, Duration? maxAge, int? maxBytes, CallOptions? options}) async {
-    final request = _limits(maxMessages, maxAge, maxBytes);
-    final rest = await _caller.requireClusterVersion(11, 'updating a topic', options);
-    return _retentionOf(await _write('UpdateTopic', request, rest));
-  }
+  /// Changes the given limits, where zero means the default, and keeps the others.
+  Future<Retention> update({int? maxMessages, Duration? maxAge, int? maxBytes, CallOptions? options}) async =>
+      _retentionOf(await _write('UpdateTopic', _limits(maxMessages, maxAge, maxBytes), options));
 
   /// The limits beyond which the topic drops its oldest messages.
   Future<Retention> retention({CallOptions? options}) async =>
@@ -176,7 +168,8 @@ final class DurableTopic {
     var batch = await _fetchAtCursor(consumer, request, options);
     final left = wait - clock.elapsed;
     if (batch.messages.isEmpty && left > Duration.zero) {
-      batch = ConsumerBatch._(this, consumer, await _fetch({...request, 'if_cursor': ?batch._cursor}, left, options));
+      final page = await _fetch({...request, 'if_cursor': '${batch._cursor}'}, left, options);
+      batch = ConsumerBatch._(this, consumer, page);
     }
     if (batch.skipped == BigInt.zero) return batch;
     if (onGap != null) {
@@ -199,7 +192,7 @@ final class DurableTopic {
   Future<ConsumerBatch> _fetchAtCursor(String consumer, Json request, CallOptions? options) async {
     final clock = Stopwatch()..start();
     final batch = ConsumerBatch._(this, consumer, await _fetch(request, Duration.zero, options));
-    if (batch._cursor != '0') return batch;
+    if (batch._cursor != BigInt.zero) return batch;
     try {
       await _write('CommitCursor', {'consumer': consumer, 'if_cursor': '0'}, _caller.remaining(options, clock));
     } on ClosedException {

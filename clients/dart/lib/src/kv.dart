@@ -112,22 +112,20 @@ final class Kv<K> {
     bool keysOnly = false,
     CallOptions? options,
   }) async* {
-    final range = Fields({
+    final range = {
       if (from != null) 'from_key': _encode(from),
       if (to != null) 'to_key': _encode(to),
-      'reverse': reverse,
-    });
+      if (reverse) 'reverse': true,
+    };
     final request = {
       'prefix': _encode(prefix),
-      // Older clusters refuse any range, even one that changes nothing.
-      if (!_sameRange(range, Fields.empty)) 'range': range.json,
+      if (range.isNotEmpty) 'range': range,
       'keys_only': keysOnly,
       'page_size': 1000,
     };
     var token = '';
     do {
       final page = await _caller.call('$_service/List', {...request, 'page_token': token}, options);
-      if (!_sameRange(range, page.message('range') ?? Fields.empty)) throw _rangeIgnored;
       for (final entry in page.list<Fields>('entries')) {
         yield Entry._(_fromBytes(entry.bytes('key')), entry);
       }
@@ -137,16 +135,6 @@ final class Kv<K> {
 
   String _encode(K key) => encodeBytes(_toBytes(key));
 }
-
-const _rangeIgnored = RequestException(
-  Code.failedPrecondition,
-  'the node is too old for key ranges and reverse order; upgrade all nodes, and then run `troupe upgrade finalize`',
-);
-
-bool _sameRange(Fields a, Fields b) =>
-    a.string('from_key') == b.string('from_key') &&
-    a.string('to_key') == b.string('to_key') &&
-    a.flag('reverse') == b.flag('reverse');
 
 String? _encodeTtl(Duration? ttl) {
   if (ttl == Duration.zero) invalid('a TTL must be positive; use null for a key that does not expire');

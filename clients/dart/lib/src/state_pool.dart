@@ -62,11 +62,10 @@ final class StatePool {
     return (await _caller.write('$_service/CreateStatePool', request, options)).flag('created');
   }
 
-  /// Returns the new quota, for which 0 means 512 KiB. It must hold the document, and needs cluster version 11.
+  /// Returns the new quota, for which 0 means 512 KiB. It must hold the document.
   Future<int> setQuota(int quotaBytes, {CallOptions? options}) async {
     final request = {'pool': name, 'quota_bytes': '$quotaBytes'};
-    final rest = await _caller.requireClusterVersion(11, "changing a pool's quota", options);
-    return (await _caller.write('$_service/SetStatePoolQuota', request, rest)).uint64('quota_bytes').toInt();
+    return (await _caller.write('$_service/SetStatePoolQuota', request, options)).uint64('quota_bytes').toInt();
   }
 
   /// Returns whether the pool existed.

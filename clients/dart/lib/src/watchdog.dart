@@ -1,8 +1,6 @@
 import 'dart:async';
 
-import 'errors.dart';
 import 'failover.dart';
-import 'failure.dart';
 import 'node.dart';
 import 'scope.dart';
 
@@ -15,7 +13,6 @@ const _fresh = Duration(seconds: 1);
 
 final class _Health {
   var serving = false;
-  var lacksCheck = false;
   var probing = false;
   Duration answered = -_fresh;
   Duration alternativeUntil = Duration.zero;
@@ -54,7 +51,7 @@ final class Watchdog {
     void check(Duration limit) {
       final own = _latest(attempt.node, tick * 2);
       // Any byte counts, because on a slow link the probe is queued behind large values.
-      final measured = own.lacksCheck ? _clock.elapsed - started : attempt.connection.silence;
+      final measured = attempt.connection.silence;
       if (silence.tick(limit, measured) >= patience || _isCutOff(own, started, tick * 2)) return scope.cancel();
       timer = Timer(tick, () => check(patience ~/ _lateTicks));
     }
@@ -83,16 +80,8 @@ final class Watchdog {
       final connection = await node.connect(_probeTimeout, _scope);
       health
         ..serving = await connection.serves(_probeTimeout)
-        ..lacksCheck = false
         ..answered = _clock.elapsed
         ..alternativeUntil = health.serving ? health.answered + _fresh : Duration.zero;
-    } on Failure catch (failure) {
-      // Release 0.4 and older cannot tell. Such a node is an alternative, but the limit on silence applies to it.
-      if (failure.error.code == Code.notFound) {
-        health
-          ..lacksCheck = true
-          ..alternativeUntil = _clock.elapsed + _fresh;
-      }
     } on Exception {
       // That counts as silence.
     }

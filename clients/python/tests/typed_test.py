@@ -8,6 +8,7 @@ import os
 import unittest
 from decimal import Decimal
 from typing import Any, Literal, TypedDict
+from unittest import mock
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -258,7 +259,7 @@ class TextFormTest(RoundTrips):
         self.round_trip({"price": "1.5"}, Item)
         self.assert_not_stored({"price": Decimal(1)}, ".*price", Item)
 
-    def test_a_message_keeps_its_values_where_no_annotation_converts_them(self):
+    def test_a_value_arrives_as_a_string_where_no_annotation_converts_it(self):
         class Item(TypedDict):
             price: Decimal
 
@@ -280,21 +281,67 @@ class TextFormTest(RoundTrips):
             def replied(self, ctx, outcome):
                 seen.extend([outcome.reply, outcome.context])
 
-        # Release 0.4 could send the strings, which stay strings.
-        values = [Decimal("1.50"), [NIGHT, UUID(int=1), b""], {DAY: b"\xff"}, "1.50", [DAY, str(DAY), '"\t \t']]
         for kit_type in [LocalKit] + [NodeKit] * bool(os.environ.get("TROUPE_NODE")):
             with kit_type(worker) as kit:
-                for item in ({"price": each} for each in values):
+                for value, arrives in (
+                    (Decimal("1.50"), "1.50"),
+                    ([NIGHT, UUID(int=1), b""], [NIGHT.isoformat(), str(UUID(int=1)), ""]),
+                    ({DAY: b"\xff"}, {"2030-10-27": "/w=="}),
+                    ('"\t \t', '"\t \t'),
+                ):
                     seen.clear()
-                    self.assertEqual(kit.ask("a:1", "item", item, reply_type=Item), item)
-                    self.assertEqual(kit.ask("a:1", "bare", item), item)
-                    kit.ask("a:1", "forward", item)
+                    sent, expected = {"price": value}, {"price": arrives}
+                    self.assertEqual(kit.ask("a:1", "item", sent, reply_type=Item), expected)
+                    self.assertEqual(kit.ask("a:1", "bare", sent), expected)
+                    kit.ask("a:1", "forward", sent)
                     kit.advance_until(lambda: len(seen) == 5)
-                    self.assertEqual(seen, [item] * 5)
+                    self.assertEqual(seen, [expected] * 5)
 
-    def test_an_argument_does_not_become_another_type(self):
-        self.assert_not_read({"id": UUID(int=1)}, "id must be str, not UUID", dict[str, str])
-        self.assert_not_read({"n": Decimal(1234)}, "n must be bytes", dict[str, bytes | None])
+    def test_a_stored_message_with_labels_keeps_its_types(self):
+        # The SDK of release 0.7 has written this for `expected`.
+        stored = (
+            '{"2030-10-27"\t  \t:["2030-10-27T02:30:00"\t \t,"00000000-0000-0000-0000-000000000001"\t   \t,'
+            '"1.50"\t    \t,"/w=="\t     \t,"1.50"]}'
+        )
+        expected = {DAY: [NIGHT, UUID(int=1), Decimal("1.50"), b"\xff", "1.50"]}
+        worker, seen = troupe.Worker(), []
+
+        @worker.actor("a", state={}, typed=True)
+        class Actor:
+            def bare(self, ctx, value):
+                seen.append(value)
+
+            def price(self, ctx, value: Decimal):
+                seen.append(value)
+
+        for kit_type in [LocalKit] + [NodeKit] * bool(os.environ.get("TROUPE_NODE")):
+            seen.clear()
+            with kit_type(worker) as kit:
+                for method, text in (("bare", stored), ("price", '"1.50"\t    \t')):
+                    with mock.patch("troupe._messages.to_message", return_value=text):
+                        kit.tell("a:1", method, None)
+                kit.advance_until(lambda: len(seen) == 2)
+            self.assertEqual(repr(seen), repr([expected, Decimal("1.50")]))
+
+    def test_a_migrated_value_does_not_become_another_type(self):
+        def deploy(kit, state, **options):
+            worker = troupe.Worker()
+            actor = type("Actor", (), {"put": lambda _, ctx, v: setattr(ctx, "state", v), "get": lambda _, c: c.state})
+            worker.actor("a", state=state, **options)(actor)
+            kit.host(worker)
+
+        def migrated(hint):
+            with LocalKit() as kit:
+                deploy(kit, {})
+                kit.ask("a:1", "put", {"v": 1234})
+                cls = dataclasses.make_dataclass("State", [("v", hint | None, None)])
+                deploy(kit, cls(), schema_version=2, migrate=lambda old, _: {"v": Decimal(old["v"])})
+                return kit.ask("a:1", "get", reply_type=cls).v
+
+        self.assertEqual(repr(migrated(Decimal)), "Decimal('1234')")
+        for hint in (str, bytes):
+            with self.subTest(hint), self.assertRaisesRegex(troupe.TroupeError, f"v must be {hint.__name__}"):
+                migrated(hint)
 
     def test_a_union_tells_its_members_apart(self):
         hint = list[datetime.date | datetime.datetime | UUID | Decimal | Literal["never"] | int]

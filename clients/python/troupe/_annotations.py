@@ -1,4 +1,4 @@
-"""Reads the annotations of a handler, and warns if its argument has a type that the handler may not get."""
+"""Reads the annotations of a handler, and warns if its argument has a type that the handler does not get."""
 
 import contextlib
 import dataclasses
@@ -49,12 +49,12 @@ def _evaluated(
 
 
 def warn_if_not_applied(function: Callable[..., Any], where: str, typed: bool) -> None:
-    """Tests in Python would not notice, because the labels of _messages.py give such a value its type."""
+    """The handler would get a str, and fail only later or not at all."""
     # An annotation that is not applied may be any text.
     with contextlib.suppress(Exception):
         hint = argument_hint(function, where, {cls.__name__: cls for cls in TEXT_FORMS})
         if found := next(_unconverted(hint, () if typed else ("declare the actor with typed=True",), []), None):
-            text = "the argument of %s is annotated with %s, but that is not applied, so it may arrive as a str: %s"
+            text = "the argument of %s is annotated with %s, but that is not applied, so it arrives as a str: %s"
             log.warning(text, where, found[0].__name__, ", and ".join(found[1]))
 
 

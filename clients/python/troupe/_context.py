@@ -78,9 +78,9 @@ class Context(Generic[S]):
         state: str,
         actor_type: "ActorType",
         cancelled: threading.Event,
-        asks: Asks | TroupeError | None = None,
+        asks: Asks | None = None,
     ) -> None:
-        """`asks` may be the error with which they fail. To get a context in a test, use troupe.testing."""
+        """`asks` is None outside a turn. To get a context in a test, use troupe.testing."""
         # "type:id", and the ID alone.
         self.actor: str = invocation.actor
         self.id: str = invocation.actor.partition(":")[2]
@@ -93,7 +93,7 @@ class Context(Generic[S]):
         self.sender: str = turn.sender
         # The same each time that the message is handled, so it can serve as an idempotency key for other systems.
         self.message_id: str = turn.message_id
-        # Counts from 1, again after a replay. RetryLaterError uses up none. 0 before cluster version 12.
+        # Counts from 1, again after a replay. RetryLaterError uses up none.
         self.attempt: int = turn.attempt
         self.reminder: str = turn.reminder
         self.missed_ticks: int = turn.missed_ticks
@@ -180,8 +180,8 @@ class Context(Generic[S]):
         The ask is not undone if this turn fails or runs again. So a durable actor, and those that it asks, can only
         ask for a change to a durable actor with an `idempotency_key`.
         """
-        if not isinstance(self._asks, Asks):
-            raise self._asks or ClosedError("ctx.ask works only in a turn; use a client instead")
+        if self._asks is None:
+            raise ClosedError("ctx.ask works only in a turn; use a client instead")
         call = new_call(actor, method, argument, to_text(idempotency_key, "idempotency_key"))
         call.callers.extend([*self._turn.callers, self.actor])
         call.read_only = (self._type.declaration.durable or self._turn.read_only) and not idempotency_key
@@ -195,8 +195,8 @@ class Context(Generic[S]):
         and fails with OverloadedError.
         """
         request = new_request(name, per_second, self._turn)
-        if not isinstance(self._asks, Asks):
-            raise self._asks or ClosedError("ctx.throttle works only in a turn")
+        if self._asks is None:
+            raise ClosedError("ctx.throttle works only in a turn")
         return self._asks.throttle(request)
 
     def passivate(self) -> None:

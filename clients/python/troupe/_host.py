@@ -13,13 +13,13 @@ from . import _actors
 from ._actor_types import Method, UnreadableStateError
 from ._asks import Asker, Asks
 from ._callers import calling_as
-from ._connection import JOBS_VERSION, Connection, Rpc
+from ._connection import Connection, Rpc
 from ._context import Context, InvalidEffectError
 from ._encoding import BadValueError, Duration, to_count, to_millis
 from ._failures import deciding_error
 from ._handlers import Handlers, Job, describe, process_name
 from ._instances import Instance, Passivations, run_hook
-from ._messages import from_message, to_message
+from ._messages import from_message, to_message, with_text_types
 from ._places import current_occupant
 from ._proto import host_pb2 as pb
 from ._shapes import ANY
@@ -69,14 +69,6 @@ class _Session:
     leftover_messages: dict["_Invocation", str]
     # The number of its own invocations.
     running: int = 0
-    accepts_partial_results: bool = False
-    accepts_requests: bool = False
-    accepts_job_options: bool = False
-
-
-def _too_old(feature: str) -> TroupeError:
-    remedy = "upgrade all nodes, and then run `troupe upgrade finalize`"
-    return TroupeError(f"the cluster is too old for {feature}; {remedy}", code=Code.UNIMPLEMENTED)
 
 
 class _UndecodableError(BadValueError):
@@ -143,7 +135,7 @@ class _Invocation:
             self._complete = True
             return
         size = 0
-        if self._session.accepts_partial_results and len(self._wire.turns) > 1:
+        if len(self._wire.turns) > 1:
             delay = overdue_at - time.monotonic()
             self._early_report = asyncio.get_running_loop().call_later(delay, self._report_early)
         self._instance.remember(self._wire, state)
@@ -185,7 +177,7 @@ class _Invocation:
         if self._type.migrate and version < self._type.declaration.schema_version:
             migrated = await self._job.call(self._type.migrate, json.loads(stored), version)
             if (shape := self._type.state_shape) is not ANY:
-                migrated = shape.decode(from_message(to_message(migrated, "state"), "state"), "state")
+                migrated = shape.decode(with_text_types(migrated, "state"), "state")
             stored = shape.encode(migrated, "state")
         return self._type.normalize_state(stored)
 
@@ -234,11 +226,9 @@ class _Invocation:
             self._asks.check_throttle()
 
         try:
-            outcome = self._encode_result(turn.method, context, state, reply)
+            return self._encode_result(turn.method, context, state, reply)
         except Exception as error:
             return self._failure(turn, error, invalid_result=True)
-        self._check_accepted(outcome)
-        return outcome
 
     def _encode_result(self, name: str, context: Context, state: str, reply: Any) -> pb.InvocationResult.Turn:
         outcome = context._effects
@@ -253,9 +243,7 @@ class _Invocation:
         return outcome
 
     def _context(self, turn: pb.Invocation.Turn, state: str) -> Context:
-        # Release 0.3 would neither detect a cycle nor refuse a change.
-        asks = self._asks if self._session.accepts_requests else _too_old("ctx.ask and ctx.throttle")
-        return Context(self._wire, turn, state, self._type, self._job.cancelled, asks)
+        return Context(self._wire, turn, state, self._type, self._job.cancelled, self._asks)
 
     async def _activate(self, turn: pb.Invocation.Turn, state: str) -> None:
         await self._session.passivations.before_activation(self._wire.actor)
@@ -275,16 +263,6 @@ class _Invocation:
         if (method.read_only and (stores or effects.tells)) or (stores and not self._type.declaration.durable):
             cause = "it is read-only" if method.read_only else "its type is declared without state="
             raise FailedPreconditionError(f"{name!r} cannot change state, send or set reminders: {cause}")
-
-    def _check_accepted(self, effects: pb.InvocationResult.Turn) -> None:
-        if not self._session.accepts_requests and (
-            effects.tells or effects.passivate or any(each.reply_method for each in effects.sends)
-        ):
-            raise _too_old("ctx.request, ctx.tell and ctx.passivate")
-        if not self._session.accepts_job_options and (
-            effects.deletes_actor or any(each.timeout_ms for each in effects.sends)
-        ):
-            raise _too_old("ctx.delete_actor and the timeout of ctx.request")
 
 
 class Host:
@@ -334,9 +312,6 @@ class Host:
         self._name_leftover()
         try:
             async for response in stream:
-                session.accepts_partial_results |= response.accepts_partial_results
-                session.accepts_requests |= response.accepts_requests
-                session.accepts_job_options |= response.accepts_job_options
                 for number in response.passivated:
                     if instance := instances.pop(number, None):
                         self.passivations.drop(instance)
@@ -393,7 +368,5 @@ def asker_of(connection: Connection) -> Asker:
 
 
 async def serve(connection: Connection, host: Host, timeout: Duration | None) -> AsyncService:
-    if any(each.inbox_capacity for each in host.request.open.types):
-        timeout = await connection.require_version(JOBS_VERSION, "inbox_capacity", timeout)
     finish = host.passivations.finished
     return await start(connection, _HOST, host.request, host.consume, timeout, host.close, finish, host.prepare_request)

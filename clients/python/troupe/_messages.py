@@ -1,8 +1,8 @@
 """Arguments and replies, whose sender does not know the annotations of their receiver.
 
-The receiver's annotation gives a value its type. Programs for release 0.5 may rely on a fallback: outside a dataclass
-or model, the string of a value such as Decimal("1.5") is followed by whitespace that names its type. Nodes pass that
-label on, and other languages neither write nor read it, so add no further ones.
+The receiver's annotation gives a value its type. But inboxes, reminders and dead letters may hold messages that the
+SDKs of releases 0.5 to 0.7 have written. There, the string of a value such as Decimal("1.5") is followed by a label:
+whitespace that names its type. Such a value is still read with that type.
 """
 
 import datetime
@@ -18,14 +18,13 @@ from ._encoding import BadValueError, Unfit, from_json, to_json
 from ._shapes import converted, is_typed, member, rekeyed, shape_of
 from ._text_forms import text_type
 
-# A label is this many spaces between two tabs. Inboxes store labels, so the numbers must not change.
+# A label is this many spaces between two tabs.
 _SPACES: dict[type, int] = {datetime.datetime: 1, datetime.date: 2, uuid.UUID: 3, decimal.Decimal: 4, bytes: 5}
 _SHAPES = {" " * count: shape_of(cls) for cls, count in _SPACES.items()}
 # JSON has no raw tab inside a string, so this quote ends one.
 _LABEL = re.compile(r'"\t( {1,5})\t')
-# `json` neither writes nor reports whitespace. On the way through it, the spaces are inside the string, behind this.
+# `json` does not report whitespace. On the way through it, the spaces are inside the string, behind this.
 _SEPARATOR = f"<{uuid.uuid4()}>"
-_INNER_LABEL = re.compile(f'{_SEPARATOR}( +)"')
 
 
 def _mapped(convert: Callable[[Any], Any], value: Any) -> Any:
@@ -67,23 +66,22 @@ def _restored(value: Any) -> Any:
     return _SHAPES[spaces].load(text)
 
 
-def _labeled(value: Any) -> Any:
-    cls = text_type(value)
-    return _dumped(value) + _SEPARATOR + " " * _SPACES[cls] if cls else _dumped(value)
-
-
 def to_message(value: Any, field: str) -> str:
     """Like `to_json`, but an argument or a reply may also contain typed values and enums."""
     try:
         return to_json(value, field)
     except BadValueError:
-        pass
-    # This is also the check, since labels would hide that two keys are the same.
-    text = to_json(converted(plain, value, field), field)
-    if is_typed(value) and not text_type(value):
-        return text
-    labeled = converted(lambda each: _mapped(_labeled, each), value, field)
-    return _INNER_LABEL.sub(r'"\t\1\t', to_json(labeled, field))
+        return to_json(converted(plain, value, field), field)
+
+
+def with_text_types(value: Any, field: str) -> Any:
+    """Like `plain`, but a value such as a Decimal keeps its type, so that a field of another type refuses it."""
+
+    def convert(leaf: Any) -> Any:
+        return leaf if text_type(leaf) else _dumped(leaf)
+
+    to_message(value, field)  # It refuses what JSON cannot hold.
+    return converted(lambda each: _mapped(convert, each), value, field)
 
 
 def to_argument(value: Any, field: str = "argument") -> str:

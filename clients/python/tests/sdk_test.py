@@ -395,16 +395,6 @@ class BatchTest(ScriptedNode):
             await self.client.delete_prefix("", all_keys=True)
 
 
-class StatePoolQuotaTest(ScriptedNode):
-    async def test_an_old_cluster_is_not_asked_for_a_large_quota(self):
-        async def answer(*_):
-            return kv_pb2.GetLimitsResponse(cluster_version=10)
-
-        self.serve("GetLimits", kv_pb2.GetLimitsRequest, answer)
-        with self.assertRaisesRegex(troupe.FailedPreconditionError, "troupe upgrade finalize"):
-            await self.client.state_pool("p").create(quota_bytes=1 << 20)
-
-
 class BlockingCallTest(unittest.TestCase):
     def test_a_timeout_error_from_a_signal_handler_ends_the_call(self):
         def give_up(*_):
@@ -558,6 +548,37 @@ class SharedLeaseTest(ScriptedNode):
         self.place = 0
         self.assertEqual((await waiting).token, 3)
 
+    async def test_the_users_of_a_lease_in_one_process_exclude_each_other(self):
+        first = await self.client.lock("l", lease=self.lease)
+        waiting = asyncio.create_task(self.client.lock("l", lease=self.lease, wait=30))
+        await until(lambda: self.reads)
+        self.assertEqual((waiting.done(), self.place), (False, first.token))
+        await first.release()
+        second = await waiting
+        await first.release()
+        self.assertEqual(self.place, second.token)
+
+    async def test_a_waiter_releases_the_place_that_the_holder_could_not(self):
+        first, refused = await self.client.lock("l", lease=self.lease), asyncio.Event()
+
+        async def get(_, context):
+            await refused.wait()
+            if not self.place:
+                await fail(context, "NOT_FOUND")
+            return kv_pb2.GetResponse(version=self.place)
+
+        reads = self.serve("Get", kv_pb2.GetRequest, get)
+        waiting = asyncio.create_task(self.client.lock("l", lease=self.lease, wait=30))
+        await until(lambda: reads)
+        self.refuse_release = "PERMISSION_DENIED"
+        with self.assertLogs("troupe", logging.WARNING) as logs:
+            with self.assertRaises(troupe.AccessError):
+                await first.release()
+            await until(lambda: logs.output)
+        self.refuse_release = None
+        refused.set()
+        self.assertGreater((await waiting).token, first.token)
+
     async def test_the_first_poll_of_a_new_request_id_does_not_wait(self):
         self.place = 77
         waiting = asyncio.create_task(self.client.lock("l", lease=self.lease, wait=30))
@@ -603,7 +624,7 @@ class SharedLeaseTest(ScriptedNode):
         with self.assertLogs("troupe", logging.WARNING) as logs:
             with self.assertRaises(troupe.UnknownOutcomeError):
                 await self.client.lock("l", lease=self.lease)
-            await until(lambda: logs.output and not self.lease._places)
+            await until(lambda: logs.output)
 
     async def test_an_unanswered_attempt_is_settled_before_the_next_joins(self):
         await self.fail_to_settle()
@@ -638,10 +659,6 @@ class SharedLeaseTest(ScriptedNode):
 
 class StatusTest(ScriptedNode):
     def serve_status(self, answer):
-        async def limits(*_):
-            return kv_pb2.GetLimitsResponse(cluster_version=12)
-
-        self.serve("GetLimits", kv_pb2.GetLimitsRequest, limits)
         return self.serve("GetActorStatus", virtual_pb2.GetActorStatusRequest, answer)
 
     async def test_waiting_repeats_long_polls_and_gives_the_typed_state(self):
@@ -778,10 +795,11 @@ class MessagingTest(ScriptedNode):
         async def fetch(requests, _):
             start = getattr(requests[-1], "from") or 5
             messages = [{"sequence": start}, {"sequence": start + 1}]
-            return durable_topics_pb2.FetchResponse(messages=messages, next=start + 2, skipped=4 * (start == 5))
+            cursor, skipped = (1, 4) if start == 5 else (start, 0)
+            return durable_topics_pb2.FetchResponse(messages=messages, next=start + 2, skipped=skipped, cursor=cursor)
 
-        async def commit(*_):
-            return durable_topics_pb2.CommitCursorResponse()
+        async def commit(requests, _):
+            return durable_topics_pb2.CommitCursorResponse(cursor=requests[-1].next)
 
         fetches = self.serve("Fetch", durable_topics_pb2.FetchRequest, fetch)
         commits = self.serve("CommitCursor", durable_topics_pb2.CommitCursorRequest, commit)
@@ -1061,7 +1079,7 @@ class HostTest(ScriptedNode):
 class Hosting(ScriptedNode):
     """The test plays the node's side of each Host stream."""
 
-    async def host(self, cls, partial=True, declared=None, **options):
+    async def host(self, cls, declared=None, **options):
         self.responses, self.requests, self.results = asyncio.Queue(), [], asyncio.Queue()
 
         async def read(requests):
@@ -1072,7 +1090,7 @@ class Hosting(ScriptedNode):
 
         async def host(requests, _):
             reader = asyncio.create_task(read(requests))
-            yield host_pb2.HostResponse(opened=True, accepts_partial_results=partial, accepts_requests=partial)
+            yield host_pb2.HostResponse(opened=True)
             while response := await self.responses.get():
                 yield response
             reader.cancel()
@@ -1142,16 +1160,6 @@ class SlowHandlerTest(Hosting):
         proceed.set()
         results = [(each.more, len(each.turns)) for each in (early, await self.result())]
         self.assertEqual(results, [(True, 0), (False, 1)])
-
-    async def test_a_node_of_release_0_3_gets_one_result_without_the_later_turns(self):
-        class Actor:
-            def slow(self, ctx):
-                time.sleep(0.04)
-
-        await self.host(Actor, partial=False)
-        self.invoke(1, *["slow"] * 5)
-        result = await self.result()
-        self.assertEqual((result.more, len(result.turns) <= 2), (False, True))
 
     async def test_an_abandoned_thread_is_told_and_keeps_its_place_but_not_its_object(self):
         proceed, seen = self.gate(), []
@@ -1613,7 +1621,7 @@ class ValueTest(Hosting):
         for by in (1 << 63, -(1 << 63) - 1):
             with self.assertRaisesRegex(troupe.InvalidArgumentError, "^by ") as raised:
                 await self.client.increment("k", by)
-            # Release 0.6 raised protobuf's error, which a program may still catch.
+            # A program may catch the error that protobuf would raise.
             self.assertIsInstance(raised.exception, ValueError)
             with self.assertRaisesRegex(troupe.InvalidArgumentError, "^by "):
                 troupe.txn.increment("k", by)

@@ -70,8 +70,7 @@ class SessionNode(ScriptedNode):
     def _answer(self, call: kv_pb2.SessionRequest.Call) -> dict | grpc.StatusCode | None:
         if call.HasField("cancel"):
             return self.cancelled.append(call.cancel)
-        # Like release 0.2, it does not know transactions.
-        if call.WhichOneof("request") not in ("get", "set"):
+        if not call.WhichOneof("request"):
             return error(troupe.Code.INVALID_ARGUMENT, "the call has no request")
         self.calls.append(call)
         if call.HasField("get"):
@@ -98,12 +97,6 @@ class UnaryTest(SessionNode):
     async def test_a_large_request_stays_out_of_the_stream(self) -> None:
         self.assertEqual(await self.client.set("k", bytes(10_000)), STREAMED)
         self.assertEqual(await self.client.set("k", bytes(100_000)), UNARY)
-
-    async def test_a_kind_of_request_that_the_node_does_not_know_gets_the_error_of_its_unary_call(self) -> None:
-        with self.assertRaises(troupe.TroupeError) as raised:
-            await self.client.txn(success=[troupe.txn.put("k", "v")])
-        self.assertEqual(raised.exception.code, troupe.Code.UNIMPLEMENTED)
-        self.assertEqual(await self.client.set("k", "v"), STREAMED)
 
     async def test_calls_work_through_a_proxy_that_never_answers_on_a_stream(self) -> None:
         async def buffer(requests, _) -> None:

@@ -15,7 +15,7 @@ class UnreadableStateError(Exception):
     """A handler raises this if its code does not fit the stored state. The node then tries the other workers."""
 
 
-@dataclasses.dataclass(frozen=True)
+@dataclasses.dataclass(frozen=True, kw_only=True)
 class Method:
     read_only: bool
     takes_argument: bool
@@ -26,17 +26,17 @@ class Method:
     decode: Callable[[Any, str], Any]
 
 
-@dataclasses.dataclass(frozen=True)
+@dataclasses.dataclass(frozen=True, kw_only=True)
 class ActorType:
     declaration: host_pb2.HostRequest.Type
     factory: Callable[[], Any]
     methods: dict[str, Method]
     initial_state: str
-    migrate: Callable[[Any, int], Any] | None
-    state_shape: Shape
+    migrate: Callable[[Any, int], Any] | None = None
+    state_shape: Shape = ANY
     # The names of the hooks, or empty.
-    on_activate: str
-    on_passivate: str
+    on_activate: str = ""
+    on_passivate: str = ""
 
     def decode_state(self, text: str) -> Any:
         return self.state_shape.decode(json.loads(text), "state")

@@ -87,7 +87,7 @@ class Cluster(NamedTuple):
 
 class Reply(NamedTuple):
     message: bytes
-    # That of the node. None for release 0.5 and older, and after the first message of a stream.
+    # That of the node. None after the first message of a stream.
     cluster: Cluster | None
 
 

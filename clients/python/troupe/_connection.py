@@ -16,7 +16,6 @@ from ._channel import Channel, Pem, StatusError
 from ._credentials import Credentials
 from ._encoding import Duration, to_seconds
 from ._fork import keep_forever, notice_fork, on_fork
-from ._proto import kv_pb2
 from ._relay import RelayedChannel
 from ._request_ids import RequestIds, WriteId
 from ._retry import Failure, Retry, classify, final_error, pauses
@@ -27,7 +26,6 @@ from .errors import (
     ClosedError,
     Code,
     DeadlineExceededError,
-    FailedPreconditionError,
     InvalidArgumentError,
     TroupeError,
     UnavailableError,
@@ -54,10 +52,6 @@ _CHECK_MAJORITY, _SERVING = b"\x0a\x0ftroupe.majority", b"\x08\x01"
 _MAX_RETRY_TIME = 60.0
 SPARE_INTERVAL = 0.25
 SPARE_LIFETIME = 3.0
-# The cluster version that has actor status, inbox capacities, idempotent appends and key listings.
-JOBS_VERSION = 12
-# The cluster version that has rate limits and feeds.
-WORKFLOWS_VERSION = 15
 
 
 @dataclasses.dataclass(frozen=True)
@@ -70,9 +64,6 @@ class Rpc(Generic[R]):
         response_type: Any = self.response
         response: R = response_type.FromString(data)
         return response
-
-
-_GET_LIMITS = Rpc("/troupe.kv.v1.KvService/GetLimits", kv_pb2.GetLimitsResponse)
 
 
 class Attempts(Generic[R]):
@@ -148,7 +139,7 @@ def time_left(deadline: float) -> float:
 
 
 async def reaches_majority(channel: BoundChannel, timeout: float) -> bool:
-    """Asks the node. Raises StatusError if it does not answer, or is too old to tell."""
+    """Asks the node. Raises StatusError if it does not answer."""
     return await channel.call("/grpc.health.v1.Health/Check", _CHECK_MAJORITY, timeout, ()) == _SERVING
 
 
@@ -176,7 +167,6 @@ class Connection:
         self._spread = spread
         self.binding = ClusterBinding(self.endpoints)
         self._closed = False
-        self._cluster_version = 0
         self._start_over()
         Connection._all.add(self)
 
@@ -370,23 +360,12 @@ class Connection:
         async with self.borrow(node) as channel:
             return await reaches_majority(channel, _ATTEMPT_TIMEOUT)
 
-    async def while_serving(self, node: int, patience: float, work: Awaitable[None]) -> None:
-        """Gives `work` up if the node is cut off, or after `patience` if the node is too old to tell."""
+    async def while_serving(self, node: int, grace: float, work: Awaitable[None]) -> None:
+        """After `grace` seconds, gives `work` up if the node is cut off."""
         try:
-            await self._watchdog.guard(node, 0, patience, work)
+            await self._watchdog.guard(node, grace, work)
         except StatusError as status:
             raise UnavailableError(status.message) from None
-
-    async def require_version(self, version: int, feature: str, timeout: Duration | None) -> float:
-        """For a request with fields that older nodes would ignore. Returns what is left of the timeout."""
-        deadline = time.monotonic() + self.budget(timeout)
-        if self._cluster_version < version:
-            self._cluster_version = (await self.call(_GET_LIMITS, kv_pb2.GetLimitsRequest(), timeout)).cluster_version
-        if self._cluster_version < version:
-            raise FailedPreconditionError(
-                f"{feature} needs cluster version {version}; upgrade all nodes, and then run `troupe upgrade finalize`"
-            )
-        return time_left(deadline)
 
     async def write(self, rpc: Rpc[R], request: Any, timeout: Duration | None, *, hold: float = 0) -> R:
         """Calls with a new request ID."""
@@ -451,9 +430,10 @@ class Connection:
             return Failure(error, transient=False)
         # The files may have changed while it was connecting.
         version = self.credentials.version if link.pem == self.credentials.pem else -1
+        grace = hold + limit / 3
         try:
             if stream and attempts.may_send():
-                result = await self._watchdog.guard(node, hold, limit, stream(node, link.channel))
+                result = await self._watchdog.guard(node, grace, stream(node, link.channel))
                 if result is not None:
                     return result
             # The request ID may also have expired while the call was waiting for a stream.
@@ -465,7 +445,7 @@ class Connection:
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
             metadata = with_traceparent(self.credentials.metadata)
             call = link.channel.call(rpc.path, request.SerializeToString(), timeout, metadata)
-            return rpc.parse(await (self._watchdog.guard(node, hold, limit, call) if watched else call))
+            return rpc.parse(await (self._watchdog.guard(node, grace, call) if watched else call))
         except StatusError as status:
             if self._closed:
                 return Failure(ClosedError("the client was closed during the call"), transient=False, in_doubt=True)

@@ -5,6 +5,7 @@ import contextlib
 import math
 import threading
 import time
+from collections.abc import Callable
 from typing import Self
 
 from ._connection import SPARE_INTERVAL, SPARE_LIFETIME, Connection, Rpc
@@ -37,9 +38,8 @@ _GET = Rpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse)
 
 _LOCK_POLL = 3.0
 _MAX_CHECK_INTERVAL = 2.0
-_SHARED_PLACE_POLL = 0.5
+_MAX_SHARED_PLACE_PAUSE = 0.5
 _MAX_ORPHANS = 1024
-_ORPHAN_RETRY_PAUSE = 0.5
 # The rest of a TTL allows for clocks that run at different rates, and gives a holder time to stop.
 _TRUSTED_SHARE = 0.9
 _UNANSWERED = (UnavailableError, DeadlineExceededError, UnknownOutcomeError)
@@ -155,10 +155,8 @@ class AsyncLease(Claim):
     def __init__(self, connection: Connection, lease: int, ttl: float, granted: float, keep_alive: bool) -> None:
         super().__init__(connection, ttl, granted)
         self.id = lease
-        # A lease has one place in a lock's queue, so its users take turns. An event is set when its place is free.
-        self._places: dict[bytes, asyncio.Event] = {}
-        # The attempts that may still be in a queue. The next user of the place settles them first.
-        self._orphans: dict[bytes, AsyncLock] = {}
+        # The attempts that have ended, but may still be in a lock's queue. The oldest is first.
+        self._orphans: dict[AsyncLock, None] = {}
         self._keep(ttl / 3 if keep_alive else math.inf)
 
     async def revoke(self, *, timeout: Duration | None = None) -> bool:
@@ -212,8 +210,7 @@ class AsyncLock(Claim):
         self._name = name
         self._queue = name if b"{" in name else b"{%b}" % name
         self._owns_lease = owns_lease
-        self._place = asyncio.Event()
-        # The token of the lease's place, while another process has that.
+        # The token of the lease's place, while another user of the lease has that.
         self._foreign_token = 0
         self._request = pb.AcquireLockRequest(name=name, lease=lease.id)
         # All polls for one place have one ID, so that a delayed one cannot join the queue again after a release. It has
@@ -267,18 +264,12 @@ class AsyncLock(Claim):
         """Waits until `give_up`, on the monotonic clock. Its last requests may take `budget` longer."""
         self.lease._owner.check()
         self._request.value = value
-        await self._take_place(give_up)
 
         def limit(hold: float = 0) -> float:
             return max(0.001, min(hold, give_up - time.monotonic()) + budget)
 
-        try:
-            if orphan := self.lease._orphans.get(self._queue):
-                await orphan._settle(limit())
-                self.lease._orphans.pop(self._queue, None)
-        except BaseException:
-            self._free_place()
-            raise
+        await self._settle_orphans(limit)
+        backoff = pauses(1)
         answered = False
         try:
             acquired, answered = await self._poll(0, limit()), True
@@ -289,7 +280,8 @@ class AsyncLock(Claim):
                     raise DeadlineExceededError(f"the lock {self._name!r} is still held by another lease")
                 with contextlib.suppress(*_UNANSWERED):
                     if self._foreign_token:
-                        await asyncio.sleep(min(hold, _SHARED_PLACE_POLL))
+                        await asyncio.sleep(min(hold, next(backoff), _MAX_SHARED_PLACE_PAUSE))
+                        await self._settle_orphans(limit)
                         await self._check_foreign_place(limit())
                     elif self.token:
                         acquired = await self._poll(hold, limit(hold))
@@ -310,24 +302,14 @@ class AsyncLock(Claim):
                 # If the first request has timed out, no time is left, and an overload may last.
                 if leaving and (answered or not isinstance(error, _TRANSIENT)):
                     await asyncio.wait([leaving], timeout=limit())
-            else:
-                self._free_place()
             raise
         self.lease._dependents.add(self)
         return self
 
-    async def _take_place(self, give_up: float) -> None:
-        try:
-            async with asyncio.timeout(None if give_up == math.inf else give_up - time.monotonic()):
-                while (place := self.lease._places.setdefault(self._queue, self._place)) is not self._place:
-                    await place.wait()
-        except TimeoutError:
-            raise DeadlineExceededError(f"the lock {self._name!r} is still in use under the same lease") from None
-
-    def _free_place(self) -> None:
-        if not self._place.is_set():
-            del self.lease._places[self._queue]
-            self._place.set()
+    async def _settle_orphans(self, timeout: Callable[[], float]) -> None:
+        """What an earlier attempt has left in the queue would look like the place of another user of the lease."""
+        for orphan in [each for each in self.lease._orphans if each._queue == self._queue]:
+            await orphan._leave(timeout())
 
     async def _poll(self, hold: float, timeout: Duration | None) -> bool:
         self._request.wait_ms = math.ceil(hold * 1000)
@@ -367,52 +349,34 @@ class AsyncLock(Claim):
 
     async def _leave(self, timeout: Duration | None) -> None:
         await (self.lease.revoke(timeout=timeout) if self._owns_lease else self._settle(timeout))
-        self._free_place()
+        self.lease._orphans.pop(self, None)
 
-    def _orphan_place(self) -> None:
-        if not self._place.is_set():
-            orphans = self.lease._orphans
-            orphans[self._queue] = self
-            if len(orphans) > _MAX_ORPHANS:
-                del orphans[next(iter(orphans))]
-        self._free_place()
-
-    async def _retry_as_orphan(self) -> None:
-        """The place is free between attempts, so that a user with invalid credentials fails instead of waiting."""
-        lease = self.lease
-        while True:
-            await asyncio.sleep(_ORPHAN_RETRY_PAUSE)
-            if not lease.alive or lease._orphans.get(self._queue) is not self:
-                return
-            if self._queue not in lease._places:
-                del lease._orphans[self._queue]
-                self._place = lease._places[self._queue] = asyncio.Event()
-                self._leave_in_background(warn=False)
-                return
-
-    def _leave_in_background(self, *, revoke: bool = False, warn: bool = True) -> asyncio.Task[None] | None:
-        """The place stays taken meanwhile: the next user would share this one's key, and lose it to a late release."""
+    def _leave_in_background(self, *, revoke: bool = False) -> asyncio.Task[None] | None:
+        """Until that has succeeded, this is an orphan, which the lease's next attempt at the lock settles too."""
 
         async def leave() -> None:
-            again, backoff = revoke, pauses(1)
-            while again or self.lease.alive:
-                again = False
+            must_try, has_warned = revoke, False
+            backoff = pauses(1)
+            while must_try or self.lease.alive:
+                must_try = False
                 try:
                     return await self._leave(None)
                 except _TRANSIENT:
-                    await asyncio.sleep(next(backoff))
+                    pass
                 except TroupeError as error:
-                    renewable = error.code == Code.UNAUTHENTICATED
-                    if warn or not renewable:
+                    if not has_warned:
                         log.warning("%r may stay in the queue of %r until it ends: %r", self.lease, self._name, error)
-                    if renewable:
-                        self._connection.spawn(self._retry_as_orphan())
-                    return
+                    has_warned = True
+                    # Credentials may be renewed, whereas other refusals last.
+                    if error.code != Code.UNAUTHENTICATED:
+                        return
+                await asyncio.sleep(next(backoff))
 
+        orphans = self.lease._orphans
+        orphans[self] = None
+        if len(orphans) > _MAX_ORPHANS:
+            del orphans[next(iter(orphans))]
         try:
-            task = self._connection.spawn(leave())
+            return self._connection.spawn(leave())
         except ClosedError:
-            self._orphan_place()
             return None
-        task.add_done_callback(lambda _: self._orphan_place())
-        return task

@@ -17,7 +17,7 @@ from ._fork import Owner
 from ._request_ids import WriteId
 from ._retry import UNANSWERED, Failure
 from ._routes import Routes
-from ._session import UNKNOWN_KIND, Session, StreamedCall
+from ._session import Session, StreamedCall
 from ._session_keeper import SessionKeeper
 from ._tracing import is_sampled
 from .errors import UnavailableError
@@ -170,6 +170,6 @@ class KeyCalls:
                 # Another session could be blocked by the same value, whereas HTTP/2 interleaves unary calls.
                 attempts.record(outcome)
                 return None
-            return None if outcome is UNKNOWN_KIND else outcome
+            return outcome
 
         return await self._connection.retry(attempts, stream=send)

@@ -14,7 +14,7 @@ from ._proto import coordination_pb2, kv_pb2
 from ._retry import Retry
 from ._scan import scan_responses
 from ._streams import AsyncFeed, Stream, start
-from .errors import FailedPreconditionError, InvalidArgumentError, NotFoundError, TroupeError
+from .errors import InvalidArgumentError, NotFoundError, TroupeError
 from .txn import Compare, Operation, OperationResult, TxnResult
 
 _GET = KeyRpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse, kind="get")
@@ -92,17 +92,9 @@ def _entry(key: bytes, wire: Any) -> Entry:
 
 
 def _key_range(from_key: Data, to_key: Data, reverse: bool) -> kv_pb2.KeyRange | None:
-    """None if it would change nothing, because older clusters refuse any range."""
+    """None if it would change nothing."""
     wire = kv_pb2.KeyRange(from_key=to_bytes(from_key, "from_key"), to_key=to_bytes(to_key, "to_key"), reverse=reverse)
     return wire if wire.ByteSize() else None
-
-
-def _check_echo(asked: object, echoed: object, feature: str) -> None:
-    """Older nodes ignore the fields that they do not know."""
-    if asked != echoed:
-        raise FailedPreconditionError(
-            f"the node is too old for {feature}; upgrade all nodes, and then run `troupe upgrade finalize`"
-        )
 
 
 def _keys(keys: Iterable[Data]) -> list[bytes]:
@@ -139,7 +131,6 @@ class KeyValue:
         if not request.keys:
             return []
         response = await self._connection.call(BATCH_GET, request, timeout)
-        _check_echo(request.atomic, response.atomic, "atomic reads")
         results = zip(request.keys, response.results, strict=True)
         return [_entry(key, result) if result.exists else None for key, result in results]
 
@@ -239,14 +230,9 @@ class KeyValue:
             keys_only=keys_only,
             page_size=page_size,
         )
-        while True:
-            page = await self._connection.call(_LIST, request, timeout)
-            _check_echo(request.range, page.range, "key ranges and reverse order")
+        async for page in self._connection.pages(_LIST, request, timeout):
             for entry in page.entries:
                 yield _entry(entry.key, entry)
-            if not page.next_page_token:
-                return
-            request.page_token = page.next_page_token
 
     async def scan(
         self,
@@ -272,8 +258,6 @@ class KeyValue:
         )
         async with contextlib.aclosing(scan_responses(self._connection, request, timeout)) as responses:
             async for response in responses:
-                _check_echo(request.snapshot, response.snapshot, "snapshot scans")
-                _check_echo(request.range, response.range, "key ranges and reverse order")
                 for entry in response.entries:
                     yield _entry(entry.key, entry)
 

@@ -112,7 +112,9 @@ def _forget_parent() -> None:
     global _shared, _lock, _pausing_calls
     if _shared:
         keep_forever(_shared)
-    _shared, _lock, _pausing_calls = None, threading.RLock(), 0
+    _shared = None
+    _lock = threading.RLock()
+    _pausing_calls = 0
 
 
 on_fork(_forget_parent)

@@ -7,7 +7,7 @@ import time
 from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from ._connection import JOBS_VERSION, Connection, Rpc, time_left
+from ._connection import Connection, Rpc, time_left
 from ._encoding import Duration, from_json, to_millis, to_text, to_time
 from ._messages import from_message
 from ._proto import virtual_pb2 as pb
@@ -138,7 +138,6 @@ async def poll(
     request = pb.GetActorStatusRequest(
         actor=to_text(actor, "the actor's name"), wait_ms=to_millis(wait or None), after_version=after_version
     )
-    timeout = await connection.require_version(JOBS_VERSION, "an actor's status", timeout)
     return await connection.call(_STATUS, request, timeout, hold=wait)
 
 
@@ -175,7 +174,7 @@ async def wait_for(
             wire = await poll(connection, actor, wait, min(left, _MAX_POLL_TIMEOUT), version)
             if not (cause := obstacle(wire)):
                 return wire
-            # An older node answers early with the same version, so only a new version skips the pause.
+            # A node may answer early with the same version, so only a new version skips the pause.
             if at_each_commit and wire.version != version:
                 version, backoff = wire.version, pauses(1)
                 continue
@@ -231,7 +230,9 @@ async def dead_letters_of_type(
 
 async def replay_type(connection: Connection, name: str, timeout: Duration | None) -> Replayed:
     request = pb.ReplayDeadLettersRequest(type=_type_name(name), all=True)
-    deadline, count, skipped = time.monotonic() + connection.budget(timeout), 0, 0
+    deadline = time.monotonic() + connection.budget(timeout)
+    count = 0
+    skipped = 0
     while True:
         try:
             page = await connection.call(_REPLAY, request, time_left(deadline))
@@ -239,6 +240,8 @@ async def replay_type(connection: Connection, name: str, timeout: Duration | Non
             if not count:
                 raise
             raise UnknownOutcomeError(f"at least {count} are replayed; call again for the rest: {error}") from None
-        count, skipped, request.page_token = count + page.count, skipped + page.skipped, page.next_page_token
+        count += page.count
+        skipped += page.skipped
+        request.page_token = page.next_page_token
         if not request.page_token:
             return Replayed(count, skipped)

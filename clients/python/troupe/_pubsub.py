@@ -104,7 +104,9 @@ class Publisher:
         budget = self._connection.budget(timeout)
         if not self._owner.here:
             keep_forever(self._queue)
-            self._queue, self._sender, self._owner = collections.deque(), None, Owner()
+            self._queue = collections.deque()
+            self._sender = None
+            self._owner = Owner()
         if self._sender is None or self._sender.done():
             self._sender = self._connection.spawn(self._send_all())
             self._sender.add_done_callback(self._fail_queued)

@@ -62,25 +62,20 @@ class Routes:
         self._shards, self._last_slots = shards, sorted(shards)
 
     def _replace_nodes(self, routes: kv_pb2.Routes) -> None:
-        identities = dict(zip(routes.nodes, routes.identities, strict=False))
-        nodes = {
-            each: node for each in routes.nodes[:_MAX_NODES] if (node := self._node_at(each, identities.get(each)))
-        }
+        named = zip(routes.nodes[:_MAX_NODES], routes.identities, strict=False)
+        nodes = {address: node for address, identity in named if (node := self._node_at(address, identity))}
         for address, previous in self._nodes.items():
             if nodes.get(address) is not previous:
                 previous.retire()
         self._nodes = nodes
 
-    def _node_at(self, address: str, identity: kv_pb2.Routes.Identity | None) -> SessionKeeper | None:
+    def _node_at(self, address: str, identity: kv_pb2.Routes.Identity) -> SessionKeeper | None:
         """None if the address must not be dialled."""
         known = self._nodes.get(address)
         if address in self._connection.endpoints:
             return known or self._new_node(address)
         if self._endpoints_only or not host_and_port(address):
             return None
-        if identity is None:
-            # Up to release 0.3, nothing says who should answer there. A newer node may have said it.
-            return known
         if known is None or known.expected is None or known.expected.node_id != identity.node_id:
             known = self._new_node(address)
         known.expected = identity

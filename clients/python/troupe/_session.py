@@ -44,9 +44,6 @@ _CHECK_TIME = 1.0
 _MAX_LAG = 0.1
 _CATCH_UP_TIME = 0.25
 
-# The outcome of a request of a kind that the node's sessions do not know, such as a transaction in release 0.2.
-UNKNOWN_KIND = Failure(UnavailableError("the node is too old to take this request on a stream"), transient=True)
-
 
 def _status_of(answer: kv_pb2.SessionResponse.Answer) -> StatusError:
     status = status_details_pb2.StatusDetails.FromString(answer.error)
@@ -57,8 +54,6 @@ def _outcome_of(answer: kv_pb2.SessionResponse.Answer, kind: str) -> Any:
     if answer.WhichOneof("response") == kind:
         return getattr(answer, kind)
     status = _status_of(answer)
-    if (status.code, status.message) == (Code.INVALID_ARGUMENT, "the call has no request"):
-        return UNKNOWN_KIND
     failure = classify(status)
     if status.code == Code.UNAVAILABLE:
         # This comes from the node and not from a broken connection, so it is a refusal even without details.
@@ -200,7 +195,9 @@ class Session:
 
     async def close(self, reason: str) -> None:
         """The status of a stream is never the answer to a call, so those in flight are left in doubt."""
-        self.takes_calls, self.is_closed, is_busy = False, True, bool(self._in_flight)
+        self.takes_calls = False
+        self.is_closed = True
+        was_busy = bool(self._in_flight)
         for window in self._windows:
             for call in window.queued.values():
                 call.end(Failure(UnavailableError(reason), transient=True))
@@ -209,7 +206,7 @@ class Session:
             call.end(classify(StatusError(Code.UNAVAILABLE, reason)))
         self._in_flight.clear()
         try:
-            if self._receiver and not is_busy:
+            if self._receiver and not was_busy:
                 # The status of a cancelled stream may arrive after its event loop has ended, and gRPC logs that.
                 async with asyncio.timeout(_CLOSING_TIME):
                     await self._stream.write(None)
@@ -296,7 +293,8 @@ class Session:
         return message
 
     def _add_calls(self, message: kv_pb2.SessionRequest, window: _Window, count: int) -> None:
-        now, wall_time, size = time.monotonic(), time.time(), 0
+        now, wall_time = time.monotonic(), time.time()
+        size = 0
         for call in list(itertools.islice(window.queued.values(), count)):
             if now >= call.deadline or wall_time > call.send_before:
                 self.withdraw(call)

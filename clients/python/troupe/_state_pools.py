@@ -5,7 +5,7 @@ import json
 from collections.abc import AsyncIterator, Iterable, Mapping
 from typing import Any
 
-from ._connection import JOBS_VERSION, Connection, Rpc
+from ._connection import Connection, Rpc
 from ._encoding import INTEGERS_OF_64_BITS, Duration, to_json, to_text
 from ._proto import state_pools_pb2 as pb
 from ._retry import Retry
@@ -19,9 +19,6 @@ _GET = Rpc(_SERVICE + "GetState", pb.StateValue)
 _KEYS = Rpc(_SERVICE + "ListStateKeys", pb.ListStateKeysResponse)
 _UPDATE = Rpc(_SERVICE + "UpdateState", pb.UpdateStateResponse, Retry.WRITE)
 _WATCH = Rpc(_SERVICE + "WatchState", pb.StateValue)
-
-_DEFAULT_QUOTA_BYTES = 512 << 10
-_LARGE_POOLS_VERSION = 11
 
 # Keys joined by dots, or a tuple if a key contains a dot. An empty path is the whole document.
 Path = str | tuple[str, ...]
@@ -89,14 +86,11 @@ class AsyncStatePool:
         """Returns False, and changes nothing, if the pool exists. The quota is 512 KiB by default, and up to 64 MiB."""
         document = "" if initial is None else to_json(initial, "initial", INTEGERS_OF_64_BITS)
         request = pb.CreateStatePoolRequest(pool=self._name, initial_json=document, quota_bytes=quota_bytes)
-        if quota_bytes > _DEFAULT_QUOTA_BYTES:
-            timeout = await self._connection.require_version(_LARGE_POOLS_VERSION, "a quota above 512 KiB", timeout)
         return (await self._connection.write(_CREATE, request, timeout)).created
 
     async def set_quota(self, quota_bytes: int, *, timeout: Duration | None = None) -> int:
         """Returns the new quota, for which 0 means 512 KiB. Raises OutOfRangeError if the document is larger."""
         request = pb.SetStatePoolQuotaRequest(pool=self._name, quota_bytes=quota_bytes)
-        timeout = await self._connection.require_version(_LARGE_POOLS_VERSION, "changing a pool's quota", timeout)
         return (await self._connection.write(_SET_QUOTA, request, timeout)).quota_bytes
 
     async def delete(self, *, timeout: Duration | None = None) -> bool:
@@ -113,7 +107,6 @@ class AsyncStatePool:
         It is not a snapshot, but a key that exists throughout comes once. `timeout` applies to each page.
         """
         request = pb.ListStateKeysRequest(pool=self._name, path=_keys(path))
-        timeout = await self._connection.require_version(JOBS_VERSION, "listing a pool's keys", timeout)
         async for page in self._connection.pages(_KEYS, request, timeout):
             for key in page.keys:
                 yield key

@@ -64,7 +64,7 @@ class Steps:
     def __init__(self, declaration: host_pb2.HostRequest.Type, typed: bool) -> None:
         self._typed = typed
         self._handlers = types.SimpleNamespace()
-        self._type = ActorType(declaration, self._activate, {}, "null", None, ANY, "", "")
+        self._type = ActorType(declaration=declaration, factory=self._activate, methods={}, initial_state="null")
 
     @overload
     def __call__(self, function: Callable[..., Coroutine[Any, Any, R]], *, name: str = "") -> Step[R]: ...
@@ -86,9 +86,13 @@ class Steps:
             raise TypeError(f"{where} must take (ctx) or (ctx, argument)")
         argument = input_shape(function, where) if self._typed and takes_argument else ANY
         step: Step[Any] = Step(group, name, function, result_shape(function, where) if self._typed else ANY)
-        is_async = inspect.iscoroutinefunction(function)
         self._type.methods[name] = Method(
-            False, takes_argument, needs_argument, is_async, False, argument.decode_message
+            read_only=False,
+            takes_argument=takes_argument,
+            needs_argument=needs_argument,
+            is_async=inspect.iscoroutinefunction(function),
+            takes_outcome=False,
+            decode=argument.decode_message,
         )
         self._type.declaration.methods.add(name=name, internal=True)
         setattr(self._handlers, name, step._handler())

@@ -277,7 +277,9 @@ class AsyncService(Background):
         # A worker or subscriber that has no connection misses work. A watch only catches up later.
         level = logging.WARNING if hasattr(self._request, "open") else logging.INFO
         while not self._stopping:
-            node, began, version = connection.node, time.monotonic(), connection.credentials.version
+            node = connection.node
+            began = time.monotonic()
+            version = connection.credentials.version
             endpoint, connected = connection.endpoints[node], False
             limit = began + _MAX_REOPENING_TIME if self._established.is_set() else deadline
             failure: Exception | None = None
@@ -354,7 +356,7 @@ class AsyncService(Background):
             self._prepare()
             with contextlib.closing(Stream(link.channel, self._rpc, self._request, credentials.metadata)) as stream:
                 opening = stream.establish(deadline - time.monotonic())
-                await self._connection.while_serving(node, _OPENING_TIME, opening)
+                await self._connection.while_serving(node, _OPENING_TIME / 3, opening)
                 with self._as_newest(stream):
                     self._identity = identity
                     opened.set_result(None)

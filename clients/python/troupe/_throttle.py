@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from ._connection import WORKFLOWS_VERSION, Connection, Rpc
+from ._connection import Connection, Rpc
 from ._encoding import BadValueError, to_text
 from ._proto import host_pb2
 from ._proto import virtual_pb2 as pb
@@ -42,7 +42,6 @@ def new_request(name: str, per_second: float, turn: host_pb2.Invocation.Turn) ->
 
 
 async def ask_node(connection: Connection, request: pb.ThrottleRequest, timeout: float) -> pb.ThrottleResponse:
-    timeout = await connection.require_version(WORKFLOWS_VERSION, "ctx.throttle", timeout)
     return await connection.call(_THROTTLE, request, timeout)
 
 

@@ -9,7 +9,7 @@ import time
 from collections.abc import AsyncGenerator, Iterable
 
 from ._appender import Appender
-from ._connection import JOBS_VERSION, WORKFLOWS_VERSION, Connection, Rpc, time_left
+from ._connection import Connection, Rpc, time_left
 from ._encoding import Data, Duration, to_bytes, to_millis, to_seconds, to_text, to_time
 from ._proto import durable_topics_pb2 as pb
 from ._pubsub import Gap
@@ -36,7 +36,6 @@ _DELETE_CONSUMER = Rpc(_SERVICE + "DeleteConsumer", pb.DeleteConsumerResponse, R
 _CREATE_FEED = Rpc(_SERVICE + "CreateFeed", pb.CreateFeedResponse, Retry.WRITE)
 
 _CONSUMER_POLL = 20.0
-_RETENTION_VERSION = 11
 _OUTAGES = (UnavailableError, DeadlineExceededError, UnknownOutcomeError)
 
 
@@ -170,7 +169,7 @@ class _Progress:
                 if_rewinds=self.rewinds,
             )
             response = await self._connection.write(_COMMIT, request, None)
-            if response.HasField("cursor") and response.cursor != position:
+            if response.cursor != position:
                 return response.cursor
             self.cursor = position
             return position
@@ -204,8 +203,6 @@ class AsyncTopic:
             max_age_ms=_age(max_age),
             max_bytes=_limit(max_bytes, "max_bytes"),
         )
-        if max_age or max_bytes:
-            timeout = await self._connection.require_version(_RETENTION_VERSION, "retention by age or size", timeout)
         return (await self._connection.write(_CREATE, request, timeout)).created
 
     async def update(
@@ -223,7 +220,6 @@ class AsyncTopic:
             max_age_ms=_age(max_age),
             max_bytes=_limit(max_bytes, "max_bytes"),
         )
-        timeout = await self._connection.require_version(_RETENTION_VERSION, "changing a topic's retention", timeout)
         return _info(await self._connection.write(_UPDATE, request, timeout))
 
     async def delete(self, *, timeout: Duration | None = None) -> bool:
@@ -256,7 +252,6 @@ class AsyncTopic:
         request = pb.AppendRequest(topic=self._name, messages=stored, idempotency_key=key)
         if not key:
             return await self._appender.append(request, timeout)
-        timeout = await self._connection.require_version(JOBS_VERSION, "an append with an idempotency key", timeout)
         return (await self._connection.call(_APPEND_ONCE, request, timeout)).sequence
 
     async def fetch(
@@ -299,7 +294,6 @@ class AsyncTopic:
             actor_type=to_text(to, "to"),
             method=to_text(method, "method"),
         )
-        timeout = await self._connection.require_version(WORKFLOWS_VERSION, "a topic's feed", timeout)
         return (await self._connection.call(_CREATE_FEED, request, timeout)).created
 
     async def delete_consumer(self, consumer: str, *, timeout: Duration | None = None) -> bool:
@@ -354,14 +348,13 @@ class AsyncTopic:
                     fetch.if_cursor = progress.cursor
                 budget = _CONSUMER_POLL + self._connection.budget(None)
                 batch = await self._connection.call(_FETCH, fetch, budget, hold=fetch.wait_ms / 1000)
-                if batch.HasField("cursor") and batch.cursor == 0 and await progress.create_cursor():
+                if batch.cursor == 0 and await progress.create_cursor():
                     # Another client may have created the cursor first, at another record.
                     batch = await self._connection.call(_FETCH, fetch, budget, hold=fetch.wait_ms / 1000)
             except _OUTAGES as error:
                 log.info("the consumer %r of %r tries again: %r", fetch.consumer, self._name, error)
                 continue
             progress.position = 0
-            if batch.HasField("cursor"):
-                progress.cursor = batch.cursor
+            progress.cursor = batch.cursor
             progress.rewinds = batch.rewinds if batch.HasField("rewinds") else None
             return batch

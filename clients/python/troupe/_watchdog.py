@@ -25,7 +25,6 @@ _FRESH = 1.0
 @dataclasses.dataclass
 class _Health:
     serving: bool = False
-    lacks_check: bool = False
     reconnected: float = -math.inf
     answered: float = -math.inf
     alternative_until: float = -math.inf
@@ -45,19 +44,19 @@ class Watchdog:
     def note_reconnect(self, node: int, began: float) -> None:
         self._health[node].reconnected = began
 
-    async def guard(self, node: int, hold: float, patience: float, call: Awaitable[R]) -> R:
-        """After `hold`, cancels the call if its node does not serve while another one does."""
+    async def guard(self, node: int, grace: float, call: Awaitable[R]) -> R:
+        """After `grace` seconds, cancels the call if its node does not serve while another one does."""
         loop, started = asyncio.get_running_loop(), time.monotonic()
         timer: asyncio.TimerHandle
 
         def check() -> None:
             nonlocal timer
-            if self._should_leave(node, started, hold + patience):
+            if self._should_leave(node, started):
                 limit.reschedule(loop.time())
             else:
                 timer = loop.call_later(_TICK, check)
 
-        timer = loop.call_later(hold + patience / 3, check)
+        timer = loop.call_later(grace, check)
         try:
             async with asyncio.timeout(None) as limit:
                 return await call
@@ -66,10 +65,8 @@ class Watchdog:
         finally:
             timer.cancel()
 
-    def _should_leave(self, node: int, started: float, patience: float) -> bool:
+    def _should_leave(self, node: int, started: float) -> bool:
         now, own = time.monotonic(), self._latest(node)
-        if own.lacks_check and now - started >= patience:
-            return True
         if own.answered < started:
             return False
         if own.serving:
@@ -90,13 +87,8 @@ class Watchdog:
 
     async def _probe(self, node: int) -> None:
         health = self._health[node]
-        try:
+        with contextlib.suppress(StatusError, TroupeError):
             health.serving = await self._serves(node)
-            health.answered, health.lacks_check = time.monotonic(), False
+            health.answered = time.monotonic()
             health.alternative_until = health.answered + _FRESH if health.serving else -math.inf
-        except (StatusError, TroupeError) as error:
-            # Release 0.4 and older cannot tell. Such a node is an alternative, but a call stays there for `patience`.
-            if error.code == Code.NOT_FOUND:
-                health.lacks_check = True
-                health.alternative_until = time.monotonic() + _FRESH
         health.next_probe = time.monotonic() + _PROBE_INTERVAL

@@ -117,8 +117,14 @@ def _method(function: Callable[..., Any], where: str, typed: bool) -> Method:
             decode = shape_of(hint).decode_message
     except TypeError as error:
         raise TypeError(f"the argument of {where}: {error}") from None
-    reads, is_async = hasattr(function, "_troupe_read_only"), inspect.iscoroutinefunction(function)
-    return Method(reads, takes_argument, not accepts(function, 2), is_async, takes_outcome, decode)
+    return Method(
+        read_only=hasattr(function, "_troupe_read_only"),
+        takes_argument=takes_argument,
+        needs_argument=not accepts(function, 2),
+        is_async=inspect.iscoroutinefunction(function),
+        takes_outcome=takes_outcome,
+        decode=decode,
+    )
 
 
 def _hook(cls: type, kind: str) -> str:
@@ -173,9 +179,10 @@ class Worker:
                     raise InvalidArgumentError("inbox_capacity applies only to a durable type; declare it with state=")
                 declaration.inbox_capacity = to_count(inbox_capacity, "inbox_capacity", MAX_INBOX_CAPACITY)
             methods = {}
-            hooks = _hook(cls, "on_activate"), _hook(cls, "on_passivate")
+            activate_hook, passivate_hook = _hook(cls, "on_activate"), _hook(cls, "on_passivate")
             for key, function in inspect.getmembers(cls, inspect.isfunction):
-                if key.startswith("_") or key in hooks or isinstance(inspect.getattr_static(cls, key), staticmethod):
+                is_static = isinstance(inspect.getattr_static(cls, key), staticmethod)
+                if key.startswith("_") or key in (activate_hook, passivate_hook) or is_static:
                     continue
                 method = _method(function, f"{cls.__name__}.{key}", is_typed(state) if typed is None else typed)
                 methods[key] = method
@@ -186,7 +193,16 @@ class Worker:
                 raise BadValueError(f"state must be an initial value, such as {state.__name__}(), and not a class")
             shape = shape_of(state.__class__) if is_typed(state) else ANY
             initial = read_back(shape, state, shape.encode(state, "state"), "state")
-            self._types[name] = ActorType(declaration, cls, methods, initial, migrate, shape, *hooks)
+            self._types[name] = ActorType(
+                declaration=declaration,
+                factory=cls,
+                methods=methods,
+                initial_state=initial,
+                migrate=migrate,
+                state_shape=shape,
+                on_activate=activate_hook,
+                on_passivate=passivate_hook,
+            )
             return cls
 
         return declare

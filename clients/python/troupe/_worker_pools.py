@@ -88,7 +88,9 @@ class AsyncPool:
                     data = b"" if data is None else to_bytes(data, "the task's result")
                     if len(data) > _MAX_RESULT_BYTES:
                         raise OutOfRangeError("the task's result exceeds 1 MiB")
-                    result.data, result.code, result.error = data, Code.OK, ""
+                    result.data = data
+                    result.code = Code.OK
+                    result.error = ""
                 except Exception as error:
                     result.code, result.error = describe(error)
 

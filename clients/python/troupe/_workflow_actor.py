@@ -75,7 +75,7 @@ class Workflow:
                 takes_outcome=name == "step_done",
                 decode=self._decode_start if name == "start" else ANY.decode,
             )
-        return ActorType(declaration, activate, methods, "{}", None, ANY, "", "")
+        return ActorType(declaration=declaration, factory=activate, methods=methods, initial_state="{}")
 
     async def start(self, ctx: Context[RunState], input: Any = ...) -> None:
         run = _Turn(ctx)

@@ -14,7 +14,7 @@ class Link:
         self._results: dict[int, asyncio.Future[pb.InvocationResult]] = {}
         # By message ID: the results of handlers that were late, and are still running.
         self._abandoned: dict[str, asyncio.Future[pb.InvocationResult]] = {}
-        self._responses.put_nowait(pb.HostResponse(opened=True, accepts_requests=True, accepts_job_options=True))
+        self._responses.put_nowait(pb.HostResponse(opened=True))
         self._consumer = asyncio.create_task(host.consume(self))
 
     def send(self, request: pb.HostRequest) -> None:

@@ -98,7 +98,9 @@ class _LocalRuntime:
     async def close(self) -> None:
         for task in self._turns:
             task.cancel()
-        links, self._links, self._hosted = self._links, [], {}
+        links = self._links
+        self._links = []
+        self._hosted = {}
         await asyncio.gather(*(link.close() for link in links))
 
     async def ask(self, call: actor_pb2.Call, timeout: float) -> str:

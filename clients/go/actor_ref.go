@@ -83,7 +83,7 @@ func (s ActorStatus) Decode(target any) error {
 	return decodeJSON("state", string(s.State), target)
 }
 
-// Status reflects every call that was acknowledged before it began. It needs cluster version 12.
+// Status reflects every call that was acknowledged before it began.
 func (a ActorRef) Status(ctx context.Context) (ActorStatus, error) { return a.status(ctx, 0, nil) }
 
 // WaitIdle returns the status once the actor has no work left, which also holds if it has failed or was deleted. It
@@ -106,8 +106,7 @@ func (a ActorRef) WaitIdle(ctx context.Context) (ActorStatus, error) {
 }
 
 // WaitUntil returns the first status that meets a condition. It checks at once, and then after the actor's commits,
-// though not after each of several that follow closely. It outlasts outages, and waits until ctx ends. Before cluster
-// version 15, it polls.
+// though not after each of several that follow closely. It outlasts outages, and waits until ctx ends.
 func (a ActorRef) WaitUntil(ctx context.Context, condition func(ActorStatus) bool) (ActorStatus, error) {
 	var seen *uint64
 	var wait time.Duration
@@ -122,7 +121,7 @@ func (a ActorRef) WaitUntil(ctx context.Context, condition func(ActorStatus) boo
 			return ActorStatus{}, err
 		case err == nil && (seen == nil || *seen != status.Version):
 			seen, wait, pauses = &status.Version, statusPoll, retryBackoff{}
-		default: // An outage, or an older node that has answered early.
+		default: // An outage, or a node that has answered early.
 			sleep(ctx, pauses.next(0))
 		}
 	}
@@ -139,7 +138,7 @@ func (a ActorRef) status(ctx context.Context, wait time.Duration, afterVersion *
 	wire, err := unary(ctx, a.client, readOnly, newVirtualStub, virtualStub.GetActorStatus,
 		&actorv1.GetActorStatusRequest{Actor: a.name, WaitMs: millis32(wait), AfterVersion: afterVersion})
 	if err != nil {
-		return ActorStatus{}, explainMissingRPC(err, "an actor's status")
+		return ActorStatus{}, err
 	}
 	return ActorStatus{
 		Exists: wire.Exists, Version: wire.Version, State: jsonOf(wire.State), SchemaVersion: wire.State.GetSchemaVersion(),
@@ -163,5 +162,5 @@ func (a ActorRef) Delete(ctx context.Context) (bool, error) {
 		func(id requestID) *actorv1.DeleteActorRequest {
 			return &actorv1.DeleteActorRequest{Actor: a.name, RequestId: id.forActor()}
 		})
-	return response.GetDeleted(), explainMissingRPC(err, "deleting an actor")
+	return response.GetDeleted(), err
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -98,21 +97,5 @@ func TestReplayOfATypeAddsUpItsPages(t *testing.T) {
 		}))
 	if got := must(c.ReplayDeadLetters(t.Context(), "a")); got != (ReplayResult{4, 2}) {
 		t.Fatal(got)
-	}
-}
-
-func TestOldNodeRefusesJobCallsWithARemedy(t *testing.T) {
-	c, _ := fakeHost(t, true)
-	ctx := t.Context()
-	for name, err := range map[string]error{
-		"Status":        errOf(c.Actor("a:1").Status(ctx)),
-		"WaitIdle":      errOf(c.Actor("a:1").WaitIdle(ctx)),
-		"AppendOnce":    errOf(c.DurableTopic("t").AppendOnce(ctx, "key", Record{})),
-		"Keys":          errOf(collect(c.StatePool("p").Keys(ctx, nil))),
-		"InboxCapacity": errOf(c.Host(ctx, &ActorType[int]{Name: "a", Durable: true, InboxCapacity: 1})),
-	} {
-		if !errors.Is(err, ErrConditionFailed) || !strings.Contains(err.Error(), "troupe upgrade finalize") {
-			t.Error(name, err)
-		}
 	}
 }

@@ -36,7 +36,7 @@ type ActorType[S any] struct {
 	// Retry applies to queued messages whose turn fails: tells, sends and reminders.
 	Retry RetryPolicy
 	// InboxCapacity is the number of messages that may wait for one durable actor. Beyond it, Client.Tell fails with the
-	// reason MAILBOX_FULL. The default and the limit are 1,024. Setting it needs cluster version 12.
+	// reason MAILBOX_FULL. The default and the limit are 1,024.
 	InboxCapacity int
 
 	// OnActivate runs before the first turn of an actor's instance in this worker, and counts as part of it. If it

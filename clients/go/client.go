@@ -12,10 +12,6 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
-
-	"google.golang.org/grpc/codes"
-
-	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
 // Client is safe for concurrent use. Share one, because it batches concurrent calls. A copy of the struct is the same
@@ -98,20 +94,6 @@ func (c *Client) deadline(ctx context.Context) time.Time {
 		return deadline
 	}
 	return time.Now().Add(c.timeout)
-}
-
-// requireClusterVersion guards a request whose new fields an older node would ignore.
-func (c *Client) requireClusterVersion(ctx context.Context, version uint32, feature string) error {
-	limits, err := unary(ctx, c, readOnly, kvv1.NewKvServiceClient, kvv1.KvServiceClient.GetLimits, &kvv1.GetLimitsRequest{})
-	if err != nil || limits.ClusterVersion >= version {
-		return err
-	}
-	return needsClusterVersion(codes.FailedPrecondition, version, feature)
-}
-
-func needsClusterVersion(code codes.Code, version uint32, feature string) error {
-	return Errorf(code,
-		"%s needs cluster version %d; upgrade all nodes, and then run `troupe upgrade finalize`", feature, version)
 }
 
 // child returns a context that also ends when the client is closed.

@@ -67,14 +67,6 @@ func TestPublicationDoesNotWaitForAnothersDeadline(t *testing.T) {
 	}
 }
 
-func TestOnlyAnOldNodeMayBeSilentDuringAnUpload(t *testing.T) {
-	for healthCheck, isOld := range map[codes.Code]bool{codes.NotFound: true, codes.Unavailable: false} {
-		n := clientOf(t, fakeNode(t, func(string, grpc.ServerStream) error { return status.Error(healthCheck, "") })).nodes[0]
-		await(t, "a reconnect without an upload", func() bool { return n.shouldReconnect(100) })
-		await(t, "the decision during an upload", func() bool { return n.shouldReconnect(1<<20) != isOld })
-	}
-}
-
 // inOwnProcess reports whether this is the process for the test, and otherwise runs that. The proxy variables are read
 // once for each process, and the resolver is global.
 func inOwnProcess(t *testing.T, variables ...string) bool {

@@ -56,7 +56,8 @@ type TopicInfo struct {
 	// MaxAge and MaxBytes are 0 if there is no such limit.
 	MaxAge   time.Duration
 	MaxBytes uint64
-	// Bytes is the size of the records' data and subjects, if BytesKnown. Nodes of release 0.3 do not count it.
+	// Bytes is the size of the records' data and subjects, if BytesKnown. A topic that release 0.3 has stored lacks
+	// it until the node has counted it.
 	Bytes      uint64
 	BytesKnown bool
 	// Feeds has the consumers that the cluster runs. It is nil if there are none.
@@ -98,14 +99,14 @@ func (t DurableTopic) Append(ctx context.Context, records ...Record) (uint64, er
 
 // AppendOnce is Append with an idempotency key of up to 256 bytes. For at least 24 hours, a repeat by any client of the
 // same user gets the first result and appends nothing, or codes.AlreadyExists if its records differ. It is retried until
-// its deadline, and needs cluster version 12.
+// its deadline.
 func (t DurableTopic) AppendOnce(ctx context.Context, key string, records ...Record) (uint64, error) {
 	if key == "" {
 		return 0, Errorf(codes.InvalidArgument, "AppendOnce needs an idempotency key; use Append for none")
 	}
 	response, err := unary(ctx, t.client, atLeastOnce, newTopicStub, topicStub.AppendOnce,
 		&messagingv1.AppendRequest{Topic: t.name, Messages: storedMessages(records), IdempotencyKey: key})
-	return response.GetSequence(), explainMissingRPC(err, "an append with an idempotency key")
+	return response.GetSequence(), err
 }
 
 func storedMessages(records []Record) []*messagingv1.StoredMessage {

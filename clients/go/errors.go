@@ -127,20 +127,6 @@ func closedError() *Error {
 	return &Error{Code: codes.Canceled, Message: "the client is closed", cause: ErrClosed, progress: refused}
 }
 
-// nodeTooOld is the error for a response that does not echo a field. Older nodes ignore those that they do not know.
-func nodeTooOld(feature string) error {
-	return Errorf(codes.FailedPrecondition,
-		"the node is too old for %s; upgrade all nodes, and then run `troupe upgrade finalize`", feature)
-}
-
-// explainMissingRPC gives the cause and the remedy if a node lacks the method that was called.
-func explainMissingRPC(err error, feature string) error {
-	if err != nil && classify(err).Code == codes.Unimplemented {
-		return nodeTooOld(fmt.Sprintf("%s (%s)", feature, classify(err).Message))
-	}
-	return err
-}
-
 // notSent is the error of an attempt that did not get a connection.
 func notSent(endpoint string, err error) *Error {
 	e := newError(codes.Unavailable, "cannot reach %s: %s", endpoint, status.Convert(err).Message())

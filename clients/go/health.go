@@ -7,11 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
-
-	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
 const (
@@ -46,11 +42,7 @@ func (n *node) probeStore() {
 	ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
 	defer cancel()
 	health := grpc_health_v1.NewHealthClient(n.conn)
-	response, err := health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: majorityCheck})
-	if status.Code(err) == codes.NotFound {
-		// Release 0.4 and older only tell whether they reach any shard.
-		response, _ = health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: kvv1.KvService_ServiceDesc.ServiceName})
-	}
+	response, _ := health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: majorityCheck})
 	n.health.latest.Store(&healthAnswer{response.GetStatus(), time.Now()}) // A failure gives UNKNOWN.
 	sleep(ctx, healthInterval)
 }

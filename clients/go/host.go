@@ -91,10 +91,8 @@ type actorHost struct {
 	client *Client
 	hooks  *passivator
 	tap    tap.Func
-	// Nodes of release 0.3 ignore the declared concurrency, and two links may send for the same place.
+	// The node keeps to the declared concurrency, but two links may send for the same place.
 	places *places
-	// A link has been established. A later node that has yet to learn the cluster's version must not end the worker.
-	started atomic.Bool
 
 	// Also orders the reports of leftover.
 	mutex   sync.Mutex
@@ -108,9 +106,6 @@ type hostLink struct {
 	*link
 	stream    *duplex[actorv1.HostRequest, actorv1.HostResponse]
 	instances map[uint64]*hostedInstance
-	// What the node accepts.
-	partial        bool
-	clusterVersion uint32
 	// Its share of actorHost.running, whose mutex guards it and the next.
 	running int
 	// The messages that earlier links are running, as far as the node knows.
@@ -141,14 +136,7 @@ func (h *actorHost) serve(l *link) error {
 		if err != nil {
 			return err
 		}
-		// It comes later if the cluster's upgrade is finalized while the link lasts.
-		hosting.clusterVersion = max(hosting.clusterVersion, impliedVersion(response))
 		if response.Opened {
-			if !h.started.Load() && !response.AcceptsJobOptions && slices.ContainsFunc(h.open.Types, setsCapacity) {
-				return needsClusterVersion(codes.FailedPrecondition, 12, "InboxCapacity")
-			}
-			hosting.partial = response.AcceptsPartialResults
-			h.started.Store(true)
 			l.established()
 		}
 		for _, number := range response.Passivated {
@@ -161,19 +149,6 @@ func (h *actorHost) serve(l *link) error {
 		}
 		h.nameLeftover(hosting)
 	}
-}
-
-func setsCapacity(t *actorv1.HostRequest_Type) bool { return t.InboxCapacity != 0 }
-
-// impliedVersion is the cluster version that a response proves, or 0.
-func impliedVersion(response *actorv1.HostResponse) uint32 {
-	switch {
-	case response.AcceptsJobOptions:
-		return 12
-	case response.AcceptsRequests:
-		return 11
-	}
-	return 0
 }
 
 func (h *actorHost) attach(l *link) (*hostLink, error) {
@@ -260,10 +235,7 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 	target.abandon = cancel
 	target.users.Add(1)
 	run := &invocationRun{
-		invocation: invocation, logger: h.client.logger, client: h.client, tap: h.tap, clusterVersion: l.clusterVersion,
-	}
-	if l.partial {
-		run.sendPartial = l.sendResult
+		invocation: invocation, logger: h.client.logger, client: h.client, tap: h.tap, sendPartial: l.sendResult,
 	}
 	h.began(l, run)
 	go func() {

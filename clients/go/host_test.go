@@ -30,13 +30,13 @@ type hostStream struct {
 	end       chan error
 }
 
-// fakeHost returns a client, and the streams that its workers open. Without partial, the node is of release 0.3.
-func fakeHost(t *testing.T, partial bool) (*Client, <-chan *hostStream) {
+// fakeHost returns a client, and the streams that its workers open.
+func fakeHost(t *testing.T) (*Client, <-chan *hostStream) {
 	streams := make(chan *hostStream, 4)
 	return clientOf(t, fakeService(t, actorv1.HostService_Host_FullMethodName,
 		func(first *actorv1.HostRequest, stream grpc.ServerStream) error {
 			h := &hostStream{first, stream, make(chan *actorv1.InvocationResult, 9), make(chan uint32, 9), make(chan error)}
-			stream.SendMsg(&actorv1.HostResponse{Opened: true, AcceptsPartialResults: partial, AcceptsRequests: partial})
+			stream.SendMsg(&actorv1.HostResponse{Opened: true})
 			streams <- h
 			go func() {
 				for r := new(actorv1.HostRequest); stream.RecvMsg(r) == nil; r = new(actorv1.HostRequest) {
@@ -61,6 +61,18 @@ func (h *hostStream) invoke(id, instance uint64, turns ...*actorv1.Invocation_Tu
 	h.stream.SendMsg(&actorv1.HostResponse{Invocations: []*actorv1.Invocation{
 		{Id: id, Instance: instance, Actor: fmt.Sprint("a:", instance), Turns: turns},
 	}})
+}
+
+// wholeResult joins an invocation's last result with the early ones, which a stall of the machine may cause.
+func (h *hostStream) wholeResult(t *testing.T) *actorv1.InvocationResult {
+	var turns []*turnResult
+	for {
+		result := next(t, h.results)
+		if turns = append(turns, result.Turns...); !result.More {
+			result.Turns = turns
+			return result
+		}
+	}
 }
 
 func turnOf(method string, callers ...string) *actorv1.Invocation_Turn {
@@ -94,19 +106,19 @@ func (s stepper) add(method string, run func(context.Context) error) {
 }
 
 func TestOnlyAFirstTurnReportsAnUnusableState(t *testing.T) {
-	c, streams := fakeHost(t, false)
+	c, streams := fakeHost(t)
 	s := newStepper(t)
 	s.add("unusable", func(context.Context) error { return &failures.UnusableState{Reason: "other code"} })
 	must(c.Host(t.Context(), s))
 	h := next(t, streams)
 	h.invoke(1, 1, turnOf("unusable"), turnOf("quick"))
-	if got := next(t, h.results); got.StateError != "other code" || len(got.Turns) != 0 {
+	if got := h.wholeResult(t); got.StateError != "other code" || len(got.Turns) != 0 {
 		t.Fatal(got)
 	}
 	var got *actorv1.InvocationResult
 	for len(got.GetTurns()) < 2 { // A machine that stalls in the first turn rightly starts no second one.
 		h.invoke(2, 1, turnOf("quick"), turnOf("unusable"), turnOf("quick"))
-		if got = next(t, h.results); got.StateError != "" || got.Turns[0].Code != 0 {
+		if got = h.wholeResult(t); got.StateError != "" || got.Turns[0].Code != 0 {
 			t.Fatal(got)
 		}
 	}
@@ -116,7 +128,7 @@ func TestOnlyAFirstTurnReportsAnUnusableState(t *testing.T) {
 }
 
 func TestFinishedTurnsDoNotWaitForASlowOne(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	s := newStepper(t)
 	must(c.Host(t.Context(), s))
 	h := next(t, streams)
@@ -135,7 +147,7 @@ func TestFinishedTurnsDoNotWaitForASlowOne(t *testing.T) {
 }
 
 func TestNodeLearnsThatTheFirstOfSeveralTurnsIsSlow(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	must(c.Host(t.Context(), newStepper(t)))
 	h := next(t, streams)
 	h.invoke(1, 1, turnOf("block"), turnOf("quick"))
@@ -144,20 +156,8 @@ func TestNodeLearnsThatTheFirstOfSeveralTurnsIsSlow(t *testing.T) {
 	}
 }
 
-func TestOldNodeGetsOneResultSoonAfterASlowTurn(t *testing.T) {
-	c, streams := fakeHost(t, false)
-	s := newStepper(t)
-	s.add("slow", func(context.Context) error { time.Sleep(100 * time.Millisecond); return nil })
-	must(c.Host(t.Context(), s))
-	h := next(t, streams)
-	h.invoke(1, 1, turnOf("quick"), turnOf("slow"), turnOf("quick"))
-	if got := next(t, h.results); got.More || len(got.Turns) > 2 {
-		t.Fatal(got)
-	}
-}
-
 func TestAbandonedHandlerIsCancelledAndKeepsItsSlot(t *testing.T) {
-	c, streams := fakeHost(t, false)
+	c, streams := fakeHost(t)
 	s := newStepper(t)
 	must(c.HostWith(t.Context(), HostOptions{Concurrency: 1}, s))
 	h := next(t, streams)
@@ -165,6 +165,9 @@ func TestAbandonedHandlerIsCancelledAndKeepsItsSlot(t *testing.T) {
 	ctx := next(t, s.blocked)
 	if deadline, limited := ctx.Deadline(); !limited || time.Until(deadline) > defaultTurnTimeout+turnDeadlineMargin {
 		t.Error("calls of a handler inherit its time limit")
+	}
+	if got := next(t, h.results); !got.More {
+		t.Fatal("the report of the slow turn:", got)
 	}
 	h.invoke(2, 2, turnOf("quick"))
 	h.stream.SendMsg(&actorv1.HostResponse{Passivated: []uint64{1, 2}})
@@ -191,7 +194,7 @@ func TestQueuedInvocationStartsWhileAllHandlersWaitInAsks(t *testing.T) {
 			<-stream.Context().Done()
 			return nil
 		}))
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	s := newStepper(t)
 	must(c.HostWith(t.Context(), HostOptions{Concurrency: 1}, s))
 	h := next(t, streams)
@@ -205,7 +208,7 @@ func TestQueuedInvocationStartsWhileAllHandlersWaitInAsks(t *testing.T) {
 }
 
 func TestHandlersOfALostStreamAreReportedAsLeftover(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	log, s := captureLog(c), newStepper(t)
 	must(c.Host(t.Context(), s))
 	h := next(t, streams)
@@ -233,7 +236,7 @@ var abruptEnds = map[string]func() error{
 }
 
 func TestAbruptEndFailsOnlyItsTurn(t *testing.T) {
-	c, streams := fakeHost(t, false)
+	c, streams := fakeHost(t)
 	log, s := captureLog(c), newStepper(t)
 	for name, end := range abruptEnds {
 		s.add(name, func(context.Context) error { return end() })
@@ -242,7 +245,7 @@ func TestAbruptEndFailsOnlyItsTurn(t *testing.T) {
 	h := next(t, streams)
 	for name := range abruptEnds {
 		h.invoke(1, 1, turnOf(name), turnOf("quick"))
-		if got := next(t, h.results); len(got.Turns) != 1 || codes.Code(got.Turns[0].Code) != codes.Internal {
+		if got := h.wholeResult(t); len(got.Turns) != 1 || codes.Code(got.Turns[0].Code) != codes.Internal {
 			t.Error(name, got)
 		}
 		if line := next(t, log); !strings.Contains(line, "goroutine") || !strings.Contains(line, "a:1") {
@@ -300,7 +303,7 @@ func TestAsksCarryTheirCallersWhileTheTurnLasts(t *testing.T) {
 			return statusWith(codes.FailedPrecondition,
 				&actorv1.CallError{Reason: actorv1.CallError_CALL_CYCLE, Delivery: actorv1.CallError_NOT_DELIVERED}).Err()
 		}))
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	s := newStepper(t)
 	must(c.Host(t.Context(), s))
 	h := next(t, streams)
@@ -319,7 +322,7 @@ func TestAsksCarryTheirCallersWhileTheTurnLasts(t *testing.T) {
 }
 
 func TestOptionsAreDeclared(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	must(c.Host(t.Context(), &ActorType[int]{Name: "a", TurnTimeout: time.Hour, Retry: RetryPolicy{
 		MaxAttempts: 7, MaxDuration: time.Minute, InitialBackoff: time.Second, Multiplier: 1.5, MaxBackoff: 2 * time.Second,
 	}}))
@@ -334,7 +337,7 @@ func TestOptionsAreDeclared(t *testing.T) {
 }
 
 func TestBadOptionsAreRefused(t *testing.T) {
-	c, _ := fakeHost(t, true)
+	c, _ := fakeHost(t)
 	for option, bad := range map[string]*ActorType[int]{
 		"TurnTimeout":    {TurnTimeout: 2 * time.Hour},
 		"MaxAttempts":    {Retry: RetryPolicy{MaxAttempts: -1}},

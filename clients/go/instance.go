@@ -79,7 +79,7 @@ func (i *typedInstance[S]) runTurn(ctx context.Context, invocation *actorv1.Invo
 	if result.ReplyJson, err = turn.run(ctx, handler, message.Json); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(turn.scope.checkThrottle(), turn.unsupported, invalidResult(turn.err)); err != nil {
+	if err := cmp.Or(turn.scope.checkThrottle(), invalidResult(turn.err)); err != nil {
 		return nil, err
 	}
 	state, encoded := turn.State, ""

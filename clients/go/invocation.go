@@ -37,9 +37,7 @@ type invocationRun struct {
 	logger     *slog.Logger
 	client     *Client
 	tap        tap.Func
-	// The cluster has at least this version.
-	clusterVersion uint32
-	// It is nil if the node accepts only one result.
+	// Sends a result that is not the last.
 	sendPartial func(*actorv1.InvocationResult)
 
 	started    time.Time
@@ -72,7 +70,7 @@ func (r *invocationRun) run(ctx context.Context, target instance) {
 	if r.stateError != "" {
 		return
 	}
-	if r.sendPartial != nil && len(r.invocation.Turns) > 1 {
+	if len(r.invocation.Turns) > 1 {
 		timer := time.AfterFunc(resultBudgetTime-time.Since(r.started), r.flush)
 		defer timer.Stop()
 	}

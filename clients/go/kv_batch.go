@@ -82,9 +82,6 @@ func (c *Client) readKeys(ctx context.Context, keys []string, atomic bool) ([]*k
 	if err != nil {
 		return nil, err
 	}
-	if atomic && !answer.GetBatchGet().GetAtomic() {
-		return nil, nodeTooOld("atomic reads")
-	}
 	results := answer.GetBatchGet().GetResults()
 	if len(results) != len(keys) {
 		return nil, Errorf(codes.Internal, "the node gave %d results for %d keys", len(results), len(keys))

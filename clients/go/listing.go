@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
@@ -34,9 +33,6 @@ func (c *Client) List(ctx context.Context, prefix string, options ListOptions) i
 		}
 		for {
 			page, err := unary(ctx, c, readOnly, kvv1.NewKvServiceClient, kvv1.KvServiceClient.List, request)
-			if err == nil {
-				err = checkRange(request.Range, page.Range)
-			}
 			if err != nil {
 				yield(Entry{}, err)
 				return
@@ -154,10 +150,8 @@ func (s *scanner) receive(wait context.Context) (_ []*kvv1.Entry, err error) {
 	defer context.AfterFunc(wait, s.cancel)()
 	for err == nil {
 		var response *kvv1.ScanResponse
-		if response, err = s.stream.Recv(); err == nil {
-			if err = checkScan(s.request, response); err == nil && len(response.Entries) > 0 {
-				return response.Entries, nil
-			}
+		if response, err = s.stream.Recv(); len(response.GetEntries()) > 0 {
+			return response.Entries, nil
 		}
 	}
 	s.cancel()
@@ -183,24 +177,10 @@ func yieldEntries(entries []*kvv1.Entry, yield func(Entry, error) bool) bool {
 	return true
 }
 
-// keyRange is nil if it would change nothing, because older clusters refuse any range.
+// keyRange is nil if it would change nothing.
 func keyRange(from, to string, reverse bool) *kvv1.KeyRange {
 	if from == "" && to == "" && !reverse {
 		return nil
 	}
 	return &kvv1.KeyRange{FromKey: []byte(from), ToKey: []byte(to), Reverse: reverse}
-}
-
-func checkRange(asked, echoed *kvv1.KeyRange) error {
-	if asked != nil && !proto.Equal(asked, echoed) {
-		return nodeTooOld("key ranges and reverse order")
-	}
-	return nil
-}
-
-func checkScan(request *kvv1.ScanRequest, response *kvv1.ScanResponse) error {
-	if request.Snapshot && !response.Snapshot {
-		return nodeTooOld("snapshot scans")
-	}
-	return checkRange(request.Range, response.Range)
 }

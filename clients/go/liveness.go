@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
@@ -129,7 +128,7 @@ func (n *node) probeUntilAnswered() {
 	socket, slowLink := l.socket.Load(), false
 	for silent, replaceable := 0, false; silent < maxSilentProbes || !replaceable; {
 		// If the node has only paused, its calls may still succeed, and some of them cannot be retried.
-		replaceable = silent >= maxSilentProbes-1 && n.shouldReconnect(l.bytesWritten.Load()-l.bytesDelivered)
+		replaceable = silent >= maxSilentProbes-1 && n.answersNewConnection()
 		read, written := l.bytesRead.Load(), l.bytesWritten.Load()
 		if silent > 0 {
 			n.storeStatus() // A starting node holds the probe, but answers this.
@@ -155,8 +154,7 @@ func (n *node) probeUntilAnswered() {
 	}
 }
 
-// shouldReconnect says whether a new connection is answered, and the old one's silence has no other explanation.
-func (n *node) shouldReconnect(undeliveredBytes uint64) bool {
+func (n *node) answersNewConnection() bool {
 	conn, err := grpc.NewClient("passthrough:///"+n.endpoint, append(n.credentials.dialOptions(), grpc.WithNoProxy())...)
 	if err != nil {
 		return false
@@ -164,10 +162,9 @@ func (n *node) shouldReconnect(undeliveredBytes uint64) bool {
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
 	defer cancel()
-	_, err = grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: majorityCheck})
-	// Release 0.4 and older lack this check, and acknowledge a request only after each 512 KiB.
-	mayBeUploading := status.Code(err) == codes.NotFound && undeliveredBytes >= minTransferBytes
-	return conn.GetState() == connectivity.Ready && !mayBeUploading
+	// The call only makes it connect, so any answer will do.
+	_, _ = grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: majorityCheck})
+	return conn.GetState() == connectivity.Ready
 }
 
 // withProbeTimeout counts the time in ticks, so that a paused or starved process does not blame the node.

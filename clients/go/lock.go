@@ -2,7 +2,6 @@ package troupe
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,28 +66,20 @@ func (c *Client) lock(ctx context.Context, name string, value []byte, ttl, poll 
 }
 
 // Lock is Client.Lock under this lease. A lease has one place in a lock's queue, so a second call for the same name
-// waits for the Unlock of the first, even if that has lost the lock. It also waits while another client has that place.
+// waits until the first has left that place, whichever client has made it. Such calls are served in no particular order.
 func (l *Lease) Lock(ctx context.Context, name string) (*Lock, error) {
 	return l.Campaign(ctx, name, nil)
 }
 
 // Campaign is Lease.Lock with a value, which shows in Client.Observe.
 func (l *Lease) Campaign(ctx context.Context, name string, value []byte) (*Lock, error) {
-	vacate, err := l.takePlace(ctx, name)
-	if err != nil {
+	if err := l.settleOrphans(ctx, name); err != nil {
 		return nil, err
 	}
-	// What an earlier call has left in the queue would look like another client's place.
-	a := cmp.Or(l.orphans.take(name), &acquisition{lease: l, name: name})
-	var lock *Lock
-	if err = a.leave(ctx); err == nil {
-		a.value = bytes.Clone(value) // Leaving the queue may poll again, after this call has returned.
-		lock, err = a.run(ctx, lockPoll)
-	}
-	leave := sync.OnceValue(func() error {
-		defer vacate()
-		return a.leaveOrOrphan()
-	})
+	// Leaving the queue may poll again, after this call has returned.
+	a := &acquisition{lease: l, name: name, value: bytes.Clone(value)}
+	lock, err := a.run(ctx, lockPoll)
+	leave := sync.OnceValue(a.leaveOrOrphan)
 	if err != nil {
 		cleanUp(ctx, func() { _ = leave() })
 		return nil, err
@@ -121,29 +112,6 @@ func placeName(name string) string {
 		return name
 	}
 	return "{" + name + "}"
-}
-
-// takePlace waits until no other caller in this client uses the lease's place in the lock's queue. Nodes of release 0.3
-// would let both have it.
-func (l *Lease) takePlace(ctx context.Context, name string) (vacate func(), err error) {
-	name = placeName(name)
-	vacated := make(chan struct{})
-	for {
-		other, taken := l.places.LoadOrStore(name, vacated)
-		if !taken {
-			return func() {
-				l.places.Delete(name)
-				close(vacated)
-			}, nil
-		}
-		select {
-		case <-other.(chan struct{}):
-		case <-ctx.Done():
-			return nil, interrupted(ctx)
-		case <-l.held.Done():
-			return nil, context.Cause(l.held)
-		}
-	}
 }
 
 // hold reads the lock's key after each third of the TTL. A watch would slow the writes of the key's shard.

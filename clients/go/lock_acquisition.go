@@ -22,7 +22,7 @@ const placeInUse = "; the lease has a place in the lock's queue already, from an
 const placeInDoubt = "; the lease may have a place in the lock's queue until it is revoked"
 
 // acquisition is one stay of a lease in a lock's queue. All its polls have one request ID, by which a node tells its
-// entry from that of another client with the same lease. If a node refuses that ID, the token takes over this role.
+// entry from that of another user of the same lease. If a node refuses that ID, the token takes over this role.
 type acquisition struct {
 	lease *Lease
 	name  string
@@ -35,40 +35,66 @@ type acquisition struct {
 	idAnswered bool
 	// No poll under this ID has been answered, and one that failed may have joined the queue, or may still do so.
 	mayHaveJoined bool
-	// An orphan's next attempt to leave, if one is scheduled.
-	retry *time.Timer
 }
 
-// orphanSet has at most one acquisition for each lock. Its callers must have taken that lock's place.
+// orphanSet has the acquisitions that could not leave their queues. Whoever takes one out is its only user.
 type orphanSet struct {
-	mutex   sync.Mutex
-	byPlace map[string]*acquisition
+	mutex sync.Mutex
+	// Each has the timer of its next attempt to leave, or nil.
+	retries map[*acquisition]*time.Timer
 }
 
-// add returns false if the set is full.
-func (s *orphanSet) add(a *acquisition) bool {
+// add returns false if the set is full. With retry, the orphan soon tries to leave again.
+func (s *orphanSet) add(a *acquisition, retry bool) bool {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	if len(s.byPlace) >= maxOrphans {
+	if len(s.retries) >= maxOrphans {
 		return false
 	}
-	if s.byPlace == nil {
-		s.byPlace = map[string]*acquisition{}
+	if s.retries == nil {
+		s.retries = map[*acquisition]*time.Timer{}
 	}
-	s.byPlace[placeName(a.name)] = a
+	var timer *time.Timer
+	if retry {
+		timer = time.AfterFunc(orphanRetryPause, func() {
+			if s.take(func(orphan *acquisition) bool { return orphan == a }) != nil {
+				_ = a.leaveOrOrphan()
+			}
+		})
+	}
+	s.retries[a] = timer
 	return true
 }
 
-// take removes the lock's orphan and cancels its retry. It returns nil if there is none.
-func (s *orphanSet) take(name string) *acquisition {
+// take removes an orphan that matches, and cancels its retry. It returns nil if there is none.
+func (s *orphanSet) take(matches func(*acquisition) bool) *acquisition {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	a := s.byPlace[placeName(name)]
-	delete(s.byPlace, placeName(name))
-	if a != nil && a.retry != nil {
-		a.retry.Stop()
+	for a, timer := range s.retries {
+		if matches(a) {
+			delete(s.retries, a)
+			if timer != nil {
+				timer.Stop()
+			}
+			return a
+		}
 	}
-	return a
+	return nil
+}
+
+// settleOrphans releases what earlier calls have left in a lock's queue, which would look like another user's entry.
+func (l *Lease) settleOrphans(ctx context.Context, name string) error {
+	place := placeName(name)
+	for {
+		orphan := l.orphans.take(func(a *acquisition) bool { return placeName(a.name) == place })
+		if orphan == nil {
+			return nil
+		}
+		if err := orphan.leave(ctx); err != nil {
+			cleanUp(ctx, func() { _ = orphan.leaveOrOrphan() })
+			return err
+		}
+	}
 }
 
 func (a *acquisition) releaseID() {
@@ -81,7 +107,7 @@ func (a *acquisition) releaseID() {
 // forget makes the next poll start afresh.
 func (a *acquisition) forget() {
 	a.releaseID()
-	*a = acquisition{lease: a.lease, name: a.name, value: a.value}
+	a.token = 0
 }
 
 // run waits for the lock, unless wait is 0. After an error, the lease may still be in the queue.
@@ -115,7 +141,7 @@ func (a *acquisition) run(ctx context.Context, wait time.Duration) (*Lock, error
 	}
 }
 
-// poll joins the queue if need be. If the lease's entry turns out to be another client's, the token is 0 afterwards.
+// poll joins the queue if need be. If the lease's entry turns out to be another user's, the token is 0 afterwards.
 func (a *acquisition) poll(ctx context.Context, wait time.Duration) (*kvv1.AcquireLockResponse, error) {
 	if a.token == 0 {
 		wait = 0 // The entry that it would wait with may not be its own.
@@ -169,9 +195,12 @@ func (a *acquisition) sendPoll(ctx context.Context, wait time.Duration) (*kvv1.A
 	}
 }
 
-// awaitRelease reads the other client's entry until it is gone, since each poll would be a write.
+// awaitRelease reads the other user's entry until it is gone, since each poll would be a write.
 func (a *acquisition) awaitRelease(ctx context.Context, entry *kvv1.LockEntry) error {
 	for pauses := (retryBackoff{}); a.lease.held.Err() == nil; sleep(ctx, pauses.next(0)) {
+		if err := a.lease.settleOrphans(ctx, a.name); err != nil {
+			return err
+		}
 		read, cancel := context.WithTimeout(ctx, a.lease.client.timeout)
 		err := a.lease.client.checkEntry(read, entry)
 		if cancel(); errors.Is(err, ErrNotFound) {
@@ -198,30 +227,17 @@ func (a *acquisition) leave(ctx context.Context) error {
 // leaveOrOrphan keeps trying for as long as the lease lasts, because the entry would too. After a refusal, the
 // acquisition becomes an orphan, which the next user of the place settles first.
 func (a *acquisition) leaveOrOrphan() error {
-	l, name := a.lease, a.name
+	l := a.lease
 	err := a.leave(l.held)
 	if err == nil || l.held.Err() != nil {
 		a.forget()
 		return nil
 	}
-	if !l.orphans.add(a) {
+	// Credentials may be renewed, whereas other refusals last.
+	if retry := classify(err).Code == codes.Unauthenticated; !l.orphans.add(a, retry) {
 		a.forget()
-	} else if classify(err).Code == codes.Unauthenticated {
-		// The credentials may be renewed. The place is free between attempts, so that Lock fails instead of waiting.
-		a.retry = time.AfterFunc(orphanRetryPause, func() { l.retryOrphan(name) })
 	}
 	return err
-}
-
-func (l *Lease) retryOrphan(name string) {
-	vacate, err := l.takePlace(l.held, name)
-	if err != nil {
-		return
-	}
-	defer vacate()
-	if a := l.orphans.take(name); a != nil {
-		_ = a.leaveOrOrphan()
-	}
 }
 
 func (a *acquisition) settle(ctx context.Context) (err error) {

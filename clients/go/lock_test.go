@@ -147,12 +147,13 @@ func TestHolderDoubtsItsLockRightAfterASuspend(t *testing.T) {
 }
 
 func TestOneLeaseHoldsALockOnce(t *testing.T) {
-	n := &lockNode{}
-	lease := must(n.start(t).Grant(t.Context(), time.Minute))
+	n, lease := sharedLockNode(t, func(*lockNode) {})
+	n.version.Store(0)
 	first := must(lease.Lock(t.Context(), "job"))
 	if _, err := lease.Lock(within(t, 50*time.Millisecond), "{job}"); err == nil || n.releases.Load() != 0 {
 		t.Fatal(err, n.releases.Load())
 	}
+	awaitCleanUp(t, lease)
 	must(0, first.Unlock(t.Context()))
 	second := must(lease.Lock(t.Context(), "job"))
 	if must(0, first.Unlock(t.Context())); n.releases.Load() != 1 || first.Context().Err() == nil {
@@ -162,18 +163,18 @@ func TestOneLeaseHoldsALockOnce(t *testing.T) {
 }
 
 func TestFailedWaitGivesUpItsPlaceUnderASharedLease(t *testing.T) {
-	n := &lockNode{}
-	c := n.start(t)
-	c.timeout = 200 * time.Millisecond
-	lease := must(c.Grant(within(t, silenceLimit), time.Minute))
+	n, lease := sharedLockNode(t, func(*lockNode) {})
+	n.version.Store(0)
+	lease.client.timeout = 200 * time.Millisecond
 	n.freeze(kvv1.LockService_Acquire_FullMethodName)
 	if _, err := lease.Lock(within(t, 50*time.Millisecond), "job"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
 	n.freeze()
-	if must(lease.Lock(within(t, silenceLimit), "job")); n.releases.Load() != 1 {
-		t.Fatal(n.releases.Load())
+	if awaitCleanUp(t, lease); n.releases.Load() != 1 || n.version.Load() != 0 {
+		t.Fatal(n.releases.Load(), n.version.Load())
 	}
+	must(lease.Lock(within(t, silenceLimit), "job"))
 }
 
 // sharedLockNode has an entry with the token 7 from another client. Like a shard, it remembers what each ID created.
@@ -206,8 +207,13 @@ func sharedLockNode(t *testing.T, prepare func(*lockNode)) (*lockNode, *Lease) {
 	return n, must(n.start(t).Grant(t.Context(), time.Hour))
 }
 
+// awaitCleanUp waits until all failed acquisitions have left, which is when they give up their request IDs.
 func awaitCleanUp(t *testing.T, lease *Lease) {
-	must(lease.takePlace(within(t, silenceLimit), "job"))()
+	await(t, "no request ID is pending", func() bool {
+		id := lease.client.ids.take()
+		defer id.release()
+		return id.firstUnacked == id.sequence
+	})
 }
 
 func TestPlaceOfAnotherClientIsNeitherUsedNorReleased(t *testing.T) {
@@ -265,6 +271,29 @@ func TestPlaceThatCouldNotBeReleasedDoesNotBlockTheNextLock(t *testing.T) {
 	must(lease.Lock(within(t, silenceLimit), "{job}"))
 }
 
+func TestWaiterReleasesThePlaceThatTheHolderCouldNot(t *testing.T) {
+	n, lease := sharedLockNode(t, func(n *lockNode) {
+		release := n.release
+		n.release = func(r *kvv1.ReleaseLockRequest) error {
+			if n.releases.Load() == 1 {
+				return statusWith(codes.PermissionDenied).Err()
+			}
+			return release(r)
+		}
+	})
+	n.version.Store(0)
+	first := must(lease.Lock(t.Context(), "job"))
+	failed := make(chan error, 1)
+	go func() { failed <- errOf(lease.Lock(t.Context(), "job")) }()
+	await(t, "it waits", func() bool { return n.reads.Load() > 0 })
+	if err := first.Unlock(t.Context()); !errors.Is(err, ErrDenied) {
+		t.Fatal(err)
+	}
+	if err := next(t, failed); err != nil || n.version.Load() <= first.Token {
+		t.Fatal(err, n.version.Load())
+	}
+}
+
 func TestReleaseIsRetriedUntilTheCredentialsAreValidAgain(t *testing.T) {
 	var valid atomic.Bool
 	n, lease := sharedLockNode(t, func(n *lockNode) {
@@ -320,9 +349,6 @@ func TestOrphanBeyondTheLimitIsDroppedWithItsRequestID(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitCleanUp(t, lease)
-	if id := lease.client.ids.take(); id.firstUnacked != id.sequence {
-		t.Fatal("still pending:", id.firstUnacked)
-	}
 }
 
 func TestUnansweredAttemptGivesNoRightToThePlaceOfAnotherClient(t *testing.T) {
@@ -447,7 +473,8 @@ func TestWaiterCompletesAFailedPollUnderItsNewIDBeforeItLeaves(t *testing.T) {
 }
 
 func TestCopiesOfALeaseHoldALockOnce(t *testing.T) {
-	lease := must(new(lockNode).start(t).Grant(t.Context(), time.Minute))
+	n, lease := sharedLockNode(t, func(*lockNode) {})
+	n.version.Store(0)
 	own := *lease
 	must(lease.Lock(t.Context(), "job"))
 	if _, err := own.Lock(within(t, 200*time.Millisecond), "job"); !errors.Is(err, context.DeadlineExceeded) {

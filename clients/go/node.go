@@ -70,7 +70,7 @@ func (c *Client) newNode(endpoint string, maxRedialPause time.Duration) (*node, 
 		grpc.WithResolvers(n.resolver),
 		grpc.WithContextDialer(n.liveness.dial), // It uses no proxy.
 		// For a connection that drains, which no probe reaches. The sum is the time that a node allows for a request's
-		// arrival, during which one of release 0.4 may be silent.
+		// arrival.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 20 * time.Second}),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithUnaryInterceptor(n.interceptCall),

@@ -104,11 +104,7 @@ func (r *router) resolve(routes *kvv1.Routes) []*node {
 			continue
 		}
 		if i >= len(routes.Identities) {
-			// Up to release 0.3, nothing says who should answer there. A newer node may have said it.
-			if n := previous[address]; n != nil {
-				named[i], r.discovered[address] = n, n
-				delete(previous, address)
-			}
+			// Without an identity, nothing says who should answer there.
 			continue
 		}
 		identity := routes.Identities[i]

@@ -224,7 +224,7 @@ func TestNewerRoutesWin(t *testing.T) {
 var strangers = map[string]*kvv1.Routes_Identity{
 	"another cluster": {NodeId: "foreign", ProcessId: "original"},
 	"a clone":         {NodeId: "member", ProcessId: "clone"},
-	"release 0.3":     nil,
+	"no identity":     nil,
 }
 
 func TestStrangerAtAnAdvertisedAddressGetsNoCalls(t *testing.T) {

@@ -15,8 +15,6 @@ type (
 	stateOperation = messagingv1.UpdateStateRequest_Operation
 )
 
-const defaultPoolQuota = 512 << 10
-
 var newStateStub = messagingv1.NewStatePoolServiceClient
 
 // StatePool is a named, durable JSON object. Calls to one that does not exist are ErrNotFound.
@@ -52,18 +50,11 @@ func stateValueOf(wire *messagingv1.StateValue) StateValue {
 }
 
 // Create leaves an existing pool as it is, and then returns false. initial must encode as an object, or be nil. A quota
-// of 0 means 512 KiB. The limit is 64 MiB, and more than the default needs cluster version 11.
+// of 0 means 512 KiB. The limit is 64 MiB.
 func (p StatePool) Create(ctx context.Context, initial any, quotaBytes uint64) (bool, error) {
 	text, err := encodeOptional("initial", initial)
 	if err != nil {
 		return false, err
-	}
-	ctx, cancel := context.WithDeadline(ctx, p.client.deadline(ctx))
-	defer cancel()
-	if quotaBytes > defaultPoolQuota {
-		if err := p.client.requireClusterVersion(ctx, 11, "a quota above 512 KiB"); err != nil {
-			return false, err
-		}
 	}
 	response, err := unaryWrite(ctx, p.client, newStateStub, stateStub.CreateStatePool,
 		func(id requestID) *messagingv1.CreateStatePoolRequest {
@@ -74,14 +65,8 @@ func (p StatePool) Create(ctx context.Context, initial any, quotaBytes uint64) (
 	return response.GetCreated(), err
 }
 
-// SetQuota returns the new quota, for which 0 means 512 KiB. One below the document's size is ErrOutOfRange. It needs
-// cluster version 11.
+// SetQuota returns the new quota, for which 0 means 512 KiB. One below the document's size is ErrOutOfRange.
 func (p StatePool) SetQuota(ctx context.Context, quotaBytes uint64) (uint64, error) {
-	ctx, cancel := context.WithDeadline(ctx, p.client.deadline(ctx))
-	defer cancel()
-	if err := p.client.requireClusterVersion(ctx, 11, "changing a pool's quota"); err != nil {
-		return 0, err
-	}
 	response, err := unaryWrite(ctx, p.client, newStateStub, stateStub.SetStatePoolQuota,
 		func(id requestID) *messagingv1.SetStatePoolQuotaRequest {
 			return &messagingv1.SetStatePoolQuotaRequest{Pool: p.name, QuotaBytes: quotaBytes, RequestId: id.forActor()}
@@ -107,13 +92,13 @@ func (p StatePool) Get(ctx context.Context, path Path) (StateValue, error) {
 
 // Keys yields the keys of the object at a path, whatever its size. It reads them in pages, and yields each key that
 // exists throughout once. A missing path has no keys, and another kind of value is ErrConditionFailed. An error ends
-// the sequence. It needs cluster version 12.
+// the sequence.
 func (p StatePool) Keys(ctx context.Context, path Path) iter.Seq2[string, error] {
 	path = slices.Clone(path)
 	return paged(ctx, func(token string) ([]string, string, error) {
 		page, err := unary(ctx, p.client, readOnly, newStateStub, stateStub.ListStateKeys,
 			&messagingv1.ListStateKeysRequest{Pool: p.name, Path: path, PageToken: token})
-		return page.GetKeys(), page.GetNextPageToken(), explainMissingRPC(err, "listing a pool's keys")
+		return page.GetKeys(), page.GetNextPageToken(), err
 	})
 }
 

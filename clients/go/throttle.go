@@ -24,7 +24,7 @@ const (
 // not. A queued message then comes again at its booked time, without using up an attempt. An ask cannot wait, and fails
 // with codes.ResourceExhausted.
 //
-// Call it first, because the code before it runs again, and only once in a turn. It needs cluster version 15.
+// Call it first, because the code before it runs again, and only once in a turn.
 func (t *Turn[S]) Throttle(ctx context.Context, limiter string, perSecond float64) error {
 	if !(perSecond >= minPerSecond && perSecond <= maxPerSecond) { // This form also refuses NaN.
 		return Errorf(codes.InvalidArgument, "Throttle: perSecond is %v; use a number from %v to %d",
@@ -41,8 +41,7 @@ func (t *Turn[S]) Throttle(ctx context.Context, limiter string, perSecond float6
 }
 
 func (s *turnScope) throttle(ctx context.Context, limiter string, perSecond float64) error {
-	// No response of the host stream proves version 15, so the node checks the version.
-	if err := s.checkNode(0, "Throttle"); err != nil {
+	if err := s.requireWorker("Throttle"); err != nil {
 		return err
 	}
 	if s.ended.Load() {
@@ -61,7 +60,7 @@ func (s *turnScope) throttle(ctx context.Context, limiter string, perSecond floa
 		&actorv1.ThrottleRequest{Limiter: limiter, PerSecond: perSecond, Booking: s.message.Booking})
 	if err != nil {
 		s.throttled.Store(false)
-		return explainMissingRPC(err, "a rate limit")
+		return err
 	}
 	wait := fromMillis(uint64(response.WaitMs))
 	switch {

@@ -76,7 +76,7 @@ type topicConsumer struct {
 	topic       DurableTopic
 	options     FetchOptions
 	handlesGaps bool
-	// The cursor as last seen. Nodes of release 0.3 do not report it.
+	// The cursor as last seen. It is nil before the first fetch.
 	cursor    *uint64
 	committed uint64
 	// The number of rewinds at the last fetch.
@@ -106,9 +106,8 @@ func (c *topicConsumer) run(ctx context.Context, handle func(Fetched) bool) erro
 		if err != nil {
 			return err
 		}
-		if c.cursor, c.rewinds = response.Cursor, response.Rewinds; c.cursor != nil {
-			c.committed = *c.cursor
-		}
+		c.cursor, c.rewinds = response.Cursor, response.Rewinds
+		c.committed = response.GetCursor()
 		if response.Skipped > 0 && !c.handlesGaps {
 			c.topic.client.logger.Warn("troupe: a consumer has missed records, which retention has deleted",
 				"topic", c.topic.name, "consumer", c.options.Consumer, "skipped", response.Skipped)
@@ -126,7 +125,7 @@ func (c *topicConsumer) run(ctx context.Context, handle func(Fetched) bool) erro
 // fetchAtCursor gives a new consumer a cursor at the oldest record, so that its lag shows even if it never commits.
 func (c *topicConsumer) fetchAtCursor(ctx context.Context) (*messagingv1.FetchResponse, error) {
 	response, err := c.topic.fetch(ctx, c.options, c.cursor)
-	if err != nil || response.Cursor == nil || *response.Cursor != 0 {
+	if err != nil || response.GetCursor() != 0 {
 		return response, err
 	}
 	creation := &messagingv1.CommitCursorRequest{Consumer: c.options.Consumer, IfCursor: response.Cursor}

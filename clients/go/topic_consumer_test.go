@@ -18,13 +18,14 @@ import (
 )
 
 // fakeTopic has one consumer, and an endless log that it serves one record at a time by default.
-func fakeTopic(t *testing.T, cursor, rewinds *atomic.Uint64, reportsCursor bool) DurableTopic {
-	reported := func(n *atomic.Uint64) *uint64 { return map[bool]*uint64{true: proto.Uint64(n.Load())}[reportsCursor] }
+func fakeTopic(t *testing.T, cursor, rewinds *atomic.Uint64) DurableTopic {
 	return clientOf(t, fakeNode(t, func(method string, stream grpc.ServerStream) error {
 		if method == messagingv1.DurableTopicService_Fetch_FullMethodName {
 			fetch := &messagingv1.FetchRequest{}
 			stream.RecvMsg(fetch)
-			page := &messagingv1.FetchResponse{Next: max(1, cursor.Load()), Cursor: reported(cursor), Rewinds: reported(rewinds)}
+			page := &messagingv1.FetchResponse{
+				Next: max(1, cursor.Load()), Cursor: proto.Uint64(cursor.Load()), Rewinds: proto.Uint64(rewinds.Load()),
+			}
 			for range max(1, fetch.MaxMessages) {
 				page.Messages = append(page.Messages, &messagingv1.StoredMessage{Sequence: page.Next})
 				page.Next++
@@ -37,32 +38,30 @@ func fakeTopic(t *testing.T, cursor, rewinds *atomic.Uint64, reportsCursor bool)
 			(commit.IfRewinds == nil || *commit.IfRewinds == rewinds.Load()) {
 			cursor.Store(max(1, commit.Next))
 		}
-		return stream.SendMsg(&messagingv1.CommitCursorResponse{Cursor: reported(cursor)})
+		return stream.SendMsg(&messagingv1.CommitCursorResponse{Cursor: proto.Uint64(cursor.Load())})
 	})).DurableTopic("t")
 }
 
 func TestConsumerFollowsARewind(t *testing.T) {
-	for reportsCursor, want := range map[bool][]uint64{true: {1, 2, 3, 1, 2}, false: {1, 2, 3, 4, 5}} {
-		var cursor atomic.Uint64
-		var got []uint64
-		topic := fakeTopic(t, &cursor, new(atomic.Uint64), reportsCursor)
-		for batch, err := range topic.Consume(t.Context(), "c", ConsumeOptions{}) {
-			if got = append(got, must(batch, err).Records[0].Sequence); len(got) == 3 {
-				cursor.Store(1)
-			} else if len(got) == 5 {
-				break
-			}
+	var cursor atomic.Uint64
+	var got []uint64
+	topic := fakeTopic(t, &cursor, new(atomic.Uint64))
+	for batch, err := range topic.Consume(t.Context(), "c", ConsumeOptions{}) {
+		if got = append(got, must(batch, err).Records[0].Sequence); len(got) == 3 {
+			cursor.Store(1)
+		} else if len(got) == 5 {
+			break
 		}
-		if !slices.Equal(got, want) || cursor.Load() != want[4] {
-			t.Error(got, cursor.Load())
-		}
+	}
+	if !slices.Equal(got, []uint64{1, 2, 3, 1, 2}) || cursor.Load() != 2 {
+		t.Error(got, cursor.Load())
 	}
 }
 
 func TestRewindToTheBatchInHandReplaysIt(t *testing.T) {
 	var cursor, rewinds atomic.Uint64
 	var got []uint64
-	for batch, err := range fakeTopic(t, &cursor, &rewinds, true).Consume(t.Context(), "c", ConsumeOptions{}) {
+	for batch, err := range fakeTopic(t, &cursor, &rewinds).Consume(t.Context(), "c", ConsumeOptions{}) {
 		if got = append(got, must(batch, err).Records[0].Sequence); len(got) == 2 {
 			rewinds.Add(1)
 		} else if len(got) == 4 {
@@ -78,7 +77,7 @@ func TestLeavingTheLoopCommitsTheHandledRecords(t *testing.T) {
 	// The loop leaves at record 5, in the middle of the second batch.
 	for exit, want := range map[string]uint64{"break": 5, "panic": 5, "cancel": 6, "rewind": 4} {
 		var cursor, rewinds atomic.Uint64
-		topic := fakeTopic(t, &cursor, &rewinds, true)
+		topic := fakeTopic(t, &cursor, &rewinds)
 		func() {
 			defer func() { _ = recover() }()
 			ctx, cancel := context.WithCancel(t.Context())

@@ -18,9 +18,9 @@ type FeedInfo struct {
 // "actorType:_".
 //
 // It reports whether the feed is new, and fails with codes.AlreadyExists if the consumer feeds another type or method.
-// DeleteConsumer ends the feed. It needs cluster version 15.
+// DeleteConsumer ends the feed.
 func (t DurableTopic) Feed(ctx context.Context, consumer, actorType, method string) (bool, error) {
 	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.CreateFeed,
 		&messagingv1.CreateFeedRequest{Topic: t.name, Consumer: consumer, ActorType: actorType, Method: method})
-	return response.GetCreated(), explainMissingRPC(err, "a feed")
+	return response.GetCreated(), err
 }

@@ -47,18 +47,11 @@ func collectLimits(limits []Retention) (*messagingv1.UpdateTopicRequest, error) 
 	return wire, nil
 }
 
-// CreateWith is Create with any limits. MaxAge and MaxBytes need cluster version 11.
+// CreateWith is Create with any limits.
 func (t DurableTopic) CreateWith(ctx context.Context, limits ...Retention) (bool, error) {
 	wire, err := collectLimits(limits)
 	if err != nil {
 		return false, err
-	}
-	ctx, cancel := context.WithDeadline(ctx, t.client.deadline(ctx))
-	defer cancel()
-	if wire.GetMaxAgeMs() != 0 || wire.GetMaxBytes() != 0 {
-		if err := t.client.requireClusterVersion(ctx, 11, "retention by age or bytes"); err != nil {
-			return false, err
-		}
 	}
 	response, err := unaryWrite(ctx, t.client, newTopicStub, topicStub.CreateTopic,
 		func(id requestID) *messagingv1.CreateTopicRequest {
@@ -70,15 +63,10 @@ func (t DurableTopic) CreateWith(ctx context.Context, limits ...Retention) (bool
 	return response.GetCreated(), err
 }
 
-// Update changes these limits and keeps the others. It needs cluster version 11.
+// Update changes these limits and keeps the others.
 func (t DurableTopic) Update(ctx context.Context, limits ...Retention) (TopicInfo, error) {
 	request, err := collectLimits(limits)
 	if err != nil {
-		return TopicInfo{}, err
-	}
-	ctx, cancel := context.WithDeadline(ctx, t.client.deadline(ctx))
-	defer cancel()
-	if err := t.client.requireClusterVersion(ctx, 11, "updating a topic"); err != nil {
 		return TopicInfo{}, err
 	}
 	response, err := unaryWrite(ctx, t.client, newTopicStub, topicStub.UpdateTopic,

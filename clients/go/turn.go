@@ -27,10 +27,8 @@ type Turn[S any] struct {
 	// Sender is the actor that sent the message, or empty.
 	Sender string
 	// MessageID is unique, and the same each time that the message is handled, so it can serve as an idempotency key.
-	// Nodes of release 0.3 set none for an ask.
 	MessageID string
-	// Attempt is 1 plus the message's failures that count towards the retry policy. It is 1 for an ask and after a replay,
-	// and may be 0 before cluster version 12.
+	// Attempt is 1 plus the message's failures that count towards the retry policy. It is 1 for an ask and after a replay.
 	Attempt int
 	// Reminder names the reminder that sent the message, and MissedTicks counts its skipped ticks.
 	Reminder    string
@@ -56,8 +54,8 @@ type turnEffects struct {
 	mutex    sync.Mutex
 	returned bool
 	result   *turnResult
-	// The errors of the first invalid effect, and of the first that needs a newer cluster. Either fails the turn.
-	err, unsupported error
+	// The error of the first invalid effect, which fails the turn.
+	err error
 }
 
 func newTurn[S any](invocation *actorv1.Invocation, message *actorv1.Invocation_Turn) *Turn[S] {
@@ -117,10 +115,9 @@ func (t *Turn[S]) Request(actor, method string, arg any, replyMethod string, con
 }
 
 // RequestWithin is a Request with a timeout of up to 365 days. If that passes first, the one outcome has TimedOut. The
-// target may still commit, and its reply is dropped. It needs cluster version 12.
+// target may still commit, and its reply is dropped.
 func (t *Turn[S]) RequestWithin(timeout time.Duration, actor, method string, arg any, replyMethod string, context any) {
 	t.effect("RequestWithin", func() {
-		t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(12, "RequestWithin"))
 		if timeout <= 0 || timeout > maxRequestTimeout {
 			t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument,
 				"the request's timeout is %v; use a positive time of up to 365 days, or Request for none", timeout))
@@ -130,7 +127,6 @@ func (t *Turn[S]) RequestWithin(timeout time.Duration, actor, method string, arg
 }
 
 func (t *Turn[S]) request(actor, method string, arg any, replyMethod string, context any) *actorv1.InvocationResult_Send {
-	t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(11, "Request"))
 	if replyMethod == "" {
 		t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument, "Request needs a reply method; use Send for no reply"))
 	}
@@ -142,10 +138,7 @@ func (t *Turn[S]) request(actor, method string, arg any, replyMethod string, con
 
 // Tell sends a message to any virtual actor, at most once and in no particular order.
 func (t *Turn[S]) Tell(actor, method string, arg any) {
-	t.effect("Tell", func() {
-		t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(11, "Turn.Tell"))
-		t.result.Tells = append(t.result.Tells, t.message(actor, method, arg))
-	})
+	t.effect("Tell", func() { t.result.Tells = append(t.result.Tells, t.message(actor, method, arg)) })
 }
 
 func (t *Turn[S]) message(actor, method string, arg any) *actorv1.InvocationResult_Send {
@@ -167,10 +160,7 @@ func (t *Turn[S]) Ask(ctx context.Context, actor, method string, arg, reply any,
 
 // Passivate drops the actor's instance after this turn. The next message activates it again.
 func (t *Turn[S]) Passivate() {
-	t.effect("Passivate", func() {
-		t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(11, "Passivate"))
-		t.result.Passivate = true
-	})
+	t.effect("Passivate", func() { t.result.Passivate = true })
 }
 
 // DeleteState removes the stored state, whatever the turn does to State.
@@ -178,12 +168,9 @@ func (t *Turn[S]) DeleteState() { t.effect("DeleteState", func() { t.result.Dele
 
 // DeleteActor removes the actor's state, reminders and dead letters, whatever else the turn does to them. The turn's
 // reply and messages are delivered. Messages that still wait meet a fresh actor, but the outcomes of its requests so
-// far are dropped. It needs cluster version 12.
+// far are dropped.
 func (t *Turn[S]) DeleteActor() {
-	t.effect("DeleteActor", func() {
-		t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(12, "DeleteActor"))
-		t.result.DeletesActor = true
-	})
+	t.effect("DeleteActor", func() { t.result.DeletesActor = true })
 }
 
 // RemindAt sends the actor a message once. Like the other reminders, it replaces one of the same name.

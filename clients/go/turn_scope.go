@@ -48,19 +48,16 @@ func (s *turnScope) logger() *slog.Logger {
 	return codeSite{s.run.invocation.Actor, s.message.Method}.logger(s.run.logger)
 }
 
-// checkNode refuses a feature whose fields a node of the cluster would ignore.
-func (s *turnScope) checkNode(version uint32, feature string) error {
+// requireWorker refuses a Turn that the program has made itself.
+func (s *turnScope) requireWorker(feature string) error {
 	if s == nil {
 		return Errorf(codes.FailedPrecondition, "%s needs the Turn of a worker; in tests, use the package troupetest", feature)
-	}
-	if s.run.clusterVersion < version {
-		return needsClusterVersion(codes.Unimplemented, version, feature)
 	}
 	return nil
 }
 
 func (s *turnScope) ask(ctx context.Context, actor, method string, arg, reply any, options []CallOption) error {
-	if err := s.checkNode(11, "Turn.Ask"); err != nil {
+	if err := s.requireWorker("Turn.Ask"); err != nil {
 		return err
 	}
 	if s.ended.Load() {

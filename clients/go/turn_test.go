@@ -13,38 +13,8 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
 
-func TestOldNodeFailsWhatItWouldIgnore(t *testing.T) {
-	features := map[string]func(context.Context, *Turn[int]) error{
-		"Request":   func(_ context.Context, turn *Turn[int]) error { turn.Request("a:2", "m", 1, "Tell", nil); return nil },
-		"Tell":      func(_ context.Context, turn *Turn[int]) error { turn.Tell("a:2", "m", 1); return nil },
-		"Passivate": func(_ context.Context, turn *Turn[int]) error { turn.Passivate(); return nil },
-		"Ask":       func(ctx context.Context, turn *Turn[int]) error { return turn.Ask(ctx, "a:2", "m", 1, nil) },
-	}
-	actorType := &ActorType[int]{Name: "a", Durable: true}
-	for name, use := range features {
-		Handle(actorType, name, func(ctx context.Context, turn *Turn[int], _ None) (None, error) {
-			return None{}, use(ctx, turn)
-		})
-	}
-	c, streams := fakeHost(t, false)
-	must(c.Host(t.Context(), actorType))
-	h := next(t, streams)
-	for name := range features {
-		h.invoke(1, 1, turnOf(name))
-		got := next(t, h.results).Turns[0]
-		if codes.Code(got.Code) != codes.Unimplemented || !strings.Contains(got.Error, name+" needs cluster") {
-			t.Error(name, got)
-		}
-	}
-	h.stream.SendMsg(&actorv1.HostResponse{AcceptsRequests: true})
-	h.invoke(1, 1, turnOf("Tell"))
-	if got := next(t, h.results).Turns[0]; len(got.Tells) != 1 {
-		t.Error("after the upgrade:", got)
-	}
-}
-
 func TestInvocationStopsAfterPassivate(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	s := newStepper(t)
 	Handle(s.ActorType, "leave", func(_ context.Context, turn *Turn[int], _ None) (None, error) {
 		turn.Passivate()
@@ -63,7 +33,7 @@ func TestInvocationStopsAfterPassivate(t *testing.T) {
 }
 
 func TestPassivationWaitsForTheHandlerAndBlocksNobody(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	s, passivated := newStepper(t), make(chan int, 9)
 	s.OnPassivate = func(_ context.Context, _ string, turns *int) error {
 		passivated <- *turns
@@ -91,7 +61,7 @@ func TestPassivationWaitsForTheHandlerAndBlocksNobody(t *testing.T) {
 }
 
 func TestOnlyUnexpectedErrorsAreLogged(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	log, s := captureLog(c), newStepper(t)
 	s.add("refuse", func(context.Context) error { return Errorf(codes.NotFound, "no such item") })
 	s.add("later", func(context.Context) error { return RetryLater(0, errors.New("down")) })
@@ -108,7 +78,7 @@ func TestOnlyUnexpectedErrorsAreLogged(t *testing.T) {
 }
 
 func TestFailuresThatOnlyLookIntendedAreLogged(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	log, s := captureLog(c), newStepper(t)
 	s.add("cancel", func(context.Context) error { return context.Canceled })
 	Handle(s.ActorType, "replied", func(context.Context, *Turn[int], Outcome[None, int]) (None, error) {
@@ -127,7 +97,7 @@ func TestFailuresThatOnlyLookIntendedAreLogged(t *testing.T) {
 
 func TestEffectsOfGoroutinesCountUntilTheHandlerReturns(t *testing.T) {
 	const goroutines, sendsOfEach = 8, 500
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	log, actorType, turns := captureLog(c), &ActorType[int]{Name: "a", Durable: true}, make(chan *Turn[int], 1)
 	Handle(actorType, "m", func(_ context.Context, turn *Turn[int], _ None) (None, error) {
 		var group sync.WaitGroup
@@ -168,7 +138,7 @@ func TestEffectsOfGoroutinesCountUntilTheHandlerReturns(t *testing.T) {
 }
 
 func TestPassivationDoesNotGetTheStateOfAnAbandonedTurn(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	started, passivated := make(chan None, 1), make(chan int, 1)
 	actorType := &ActorType[int]{Name: "a", Durable: true}
 	actorType.OnPassivate = func(_ context.Context, _ string, state *int) error { passivated <- *state; return nil }
@@ -188,41 +158,24 @@ func TestPassivationDoesNotGetTheStateOfAnAbandonedTurn(t *testing.T) {
 	}
 }
 
-func TestJobOptionsWaitForClusterVersion12(t *testing.T) {
-	actorType := &ActorType[int]{Name: "a", Durable: true}
-	features := map[string]func(*Turn[int]){
-		"DeleteActor":   (*Turn[int]).DeleteActor,
-		"RequestWithin": func(turn *Turn[int]) { turn.RequestWithin(time.Second, "a:2", "m", 1, "m", nil) },
-	}
-	for name, use := range features {
-		Handle(actorType, name, func(_ context.Context, turn *Turn[int], _ None) (None, error) {
-			use(turn)
-			return None{}, nil
-		})
-	}
-	c, streams := fakeHost(t, true)
-	must(c.Host(t.Context(), actorType))
+func TestInvocationStopsAfterDeleteActor(t *testing.T) {
+	c, streams := fakeHost(t)
+	s := newStepper(t)
+	s.Durable = true
+	Handle(s.ActorType, "delete", func(_ context.Context, turn *Turn[int], _ None) (None, error) {
+		turn.DeleteActor()
+		return None{}, nil
+	})
+	must(c.Host(t.Context(), s))
 	h := next(t, streams)
-	for name := range features {
-		h.invoke(1, 1, turnOf(name))
-		got := next(t, h.results).Turns[0]
-		if codes.Code(got.Code) != codes.Unimplemented || !strings.Contains(got.Error, name+" needs cluster version 12") {
-			t.Error(name, got)
-		}
-	}
-	h.stream.SendMsg(&actorv1.HostResponse{AcceptsJobOptions: true})
-	h.invoke(1, 1, turnOf("DeleteActor"), turnOf("RequestWithin"))
-	got := next(t, h.results)
-	for got.More {
-		got = next(t, h.results)
-	}
-	if len(got.Turns) != 1 || !got.Turns[0].DeletesActor {
-		t.Fatal("after the upgrade:", got)
+	h.invoke(1, 1, turnOf("delete"), turnOf("quick"))
+	if got := h.wholeResult(t); len(got.Turns) != 1 || !got.Turns[0].DeletesActor {
+		t.Fatal(got)
 	}
 }
 
 func TestInvalidEffectOnACopyFailsTheTurn(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t)
 	actorType := &ActorType[int]{Name: "a", Durable: true}
 	Handle(actorType, "m", func(_ context.Context, turn *Turn[int], _ None) (None, error) {
 		own := *turn

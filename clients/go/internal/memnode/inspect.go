@@ -15,7 +15,6 @@ type inspectService struct {
 	node *Node
 }
 
-// A client would take codes.Unimplemented for an old node.
 var errNeedsNode = status.Error(codes.FailedPrecondition,
 	"troupetest.InProcess has no deletion or calls for a whole type; use troupetest.StartNode")
 

@@ -110,7 +110,7 @@ func (n *Node) attach(w *worker, types []*actorv1.HostRequest_Type) error {
 	for _, t := range types {
 		n.types[t.Name] = t
 	}
-	w.send(&actorv1.HostResponse{Opened: true, AcceptsPartialResults: true, AcceptsRequests: true, AcceptsJobOptions: true})
+	w.send(&actorv1.HostResponse{Opened: true})
 	n.workers = append(n.workers, w)
 	for _, a := range n.sortedActors() {
 		if !a.front.waitingSince.IsZero() {

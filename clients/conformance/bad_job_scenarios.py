@@ -43,7 +43,7 @@ class AbandonedJobTest(JobScenario):
     def test_an_abandoned_batch_reports_which_turn_is_running(self) -> None:
         batch = self.invocations([("run", {"ms": FOREVER_MS, "stubborn": True})])
         batch.invocations[0].turns.add(method="add", json="1")
-        opened = host_pb2.HostResponse(opened=True, accepts_partial_results=True)
+        opened = host_pb2.HostResponse(opened=True)
         scripted, driver = self.scripted([opened, 0.2, batch, 0.03, host_pb2.HostResponse(passivated=[1])])
         driver.call("host", type=self.name, durable=True, schema_version=1, stall=False)
         first, *_ = node.wait_until("a result", lambda: [each for r in list(scripted.requests) for each in r.results])

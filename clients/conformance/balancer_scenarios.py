@@ -11,12 +11,8 @@ import node
 from balancer import Balancer
 from relayed_cluster import RelayedCluster
 from scenario import Scenario
-from scripted_node import MAJORITY
 from sdk_driver import Driver
 from sdk_profile import SDK, Profile, needs, slow
-from waiting_scenarios import ProbedNode
-
-from troupe.kv.v1 import kv_pb2
 
 DEFAULT_TTL = 10
 MEGABIT = 125_000
@@ -182,17 +178,6 @@ class SlowLinkTest(Scenario):
         driver = self.start_driver([link.address, second])
         self.assertTrue(driver.call("get", key=self.key, timeout_ms=20_000).bytes("value") == value)
         self.assertGreater(link.relayed_bytes(), len(value) // 2)
-
-    def test_a_large_answer_of_release_0_4_keeps_its_connection(self):
-        value = os.urandom(300_000)
-        old = self.enterContext(ProbedNode([kv_pb2.ListResponse(entries=[{"key": self.key, "value": value}])]))
-        del old.health[MAJORITY]
-        link = self.enterContext(Balancer([old.address]))
-        # Longer than a newer node may be silent during a call.
-        link.bytes_per_second = encoded_size(value) // 7
-        (entry,) = self.start_driver([link.address]).call("list", prefix=self.key)["entries"]
-        self.assertTrue(entry.bytes("value") == value)
-        self.assertEqual(len(link.client_ports), 1)
 
     @needs("jobs")
     def test_a_large_status_is_sent_once(self):

@@ -16,7 +16,7 @@ import websockets.exceptions
 import websockets.server
 from google.protobuf import descriptor_pool, json_format, symbol_database
 from google.protobuf.message import Message
-from scripted_node import KV_SERVICE, serve_websocket
+from scripted_node import serve_websocket
 from sdk_profile import SDK
 
 from troupe.internal.v1 import peer_pb2
@@ -25,6 +25,7 @@ from troupe.kv.v1 import kv_pb2
 # Gets the path and the request of a unary call, or of a call in a session. Returns the error with which the call ends,
 # or None to pass the call on.
 Interceptor = Callable[[str, Message], peer_pb2.StatusDetails | None]
+KV_SERVICE = "troupe.kv.v1.KvService"
 SESSION = f"/{KV_SERVICE}/Session"
 CODES = {code.value[0]: code for code in grpc.StatusCode}
 LONGEST_CALL = 600.0

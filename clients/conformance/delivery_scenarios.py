@@ -112,14 +112,13 @@ class UndoneTurnTest(DeliveryScenario):
 
 class RefusedRetryTest(DeliveryScenario):
     def test_an_unknown_outcome_does_not_quote_that_a_retry_was_not_delivered(self) -> None:
-        """A node cannot tell a retry under a key from a first attempt. The SDKs of release 0.6 quote its refusal."""
+        """A node cannot tell a retry under a key from a first attempt."""
         ask, _ = self.crash_in_handler(idempotency_key="k")
         self.assert_in_doubt(ask)
 
 
 class LastingCauseTest(DeliveryScenario):
     def test_a_send_to_an_unknown_type_has_an_unknown_outcome_and_keeps_its_code(self) -> None:
-        """Python's SDK of release 0.6 reports only the code."""
         self.host(self.cluster.driver(1, HOST))
         ask = self.sdk.send("ask", actor=self.actor("a"), method="forward", arg={"to": self.name + "none:b", "n": 1})
         error = ask.error()

@@ -9,9 +9,6 @@ from request_scenarios import ContextScenario, next_step
 from sdk_driver import Command, Driver, Fields
 from sdk_profile import SDK, needs, slow
 
-from troupe.actor.v1 import host_pb2
-from troupe.kv.v1 import kv_pb2
-
 HOUR_MS = 3600_000
 ONE_ATTEMPT = {"max_attempts": 1}
 STATUS_FIELDS = ("exists", "state", "idle", "running", "queued", "attempt", "dead_letter_count")
@@ -393,40 +390,3 @@ class JobPermissionTest(JobScenario, tls_cluster.TlsTest):
         self.assert_absent("a")
         self.ask("b", "add", arg=1)
         self.assertTrue(self.call("actor_delete", "b")["deleted"])
-
-
-class JobOldNodeTest(JobScenario):
-    """The node is of release 0.4."""
-
-    def test_new_calls_fail_with_the_remedy(self) -> None:
-        scripted, driver = self.scripted([kv_pb2.GetLimitsResponse(cluster_version=11)])
-        for op in ("status", "wait_idle"):
-            self.assert_node_too_old(driver.send(op, actor=self.actor("a")))
-        self.assert_node_too_old(driver.send("state_keys", pool=self.name, path=[]))
-        self.assert_node_too_old(
-            driver.send("append", topic=self.name, messages=[{"subject": "", "data": b"m"}], idempotency_key="k"))
-        self.assertLessEqual(set(map(type, scripted.requests)), {kv_pb2.GetLimitsRequest})
-
-    def test_a_worker_sends_no_option_that_the_node_would_ignore(self) -> None:
-        request = {"to": self.actor("b"), "method": "add", "arg": 1, "context": None}
-        calls = [("request", {**request, "timeout_ms": 1000}), ("destroy", {}), ("request", request)]
-        opened = host_pb2.HostResponse(opened=True, accepts_requests=True)
-        scripted, driver = self.scripted([opened, self.invocations(calls)], [opened])
-        scripted.cluster_version = 11
-        declaration = {"type": self.name, "durable": True, "schema_version": 1, "stall": False}
-        driver.call("host", **declaration)
-        *refused, plain = scripted.await_turns(len(calls))
-        for turn in refused:
-            self.assertEqual((turn.code, len(turn.sends), turn.deletes_actor), (12, 0, False), turn)
-            self.assertIn("upgrade", turn.error.lower())
-        self.assertEqual((plain.code, len(plain.sends)), (0, 1))
-        self.assert_node_too_old(driver.send("host", **declaration, inbox_capacity=5))
-
-    @slow
-    def test_a_running_worker_gets_the_options_when_the_upgrade_is_finalized(self) -> None:
-        scripted, driver = self.scripted([host_pb2.HostResponse(opened=True, accepts_requests=True),
-                                          host_pb2.HostResponse(accepts_job_options=True),
-                                          self.invocations([("destroy", {})])])
-        driver.call("host", type=self.name, durable=True, schema_version=1, stall=False)
-        (turn,) = scripted.await_turns(1)
-        self.assertEqual((turn.code, turn.deletes_actor), (0, True), turn)

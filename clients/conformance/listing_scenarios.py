@@ -1,4 +1,4 @@
-"""Lists and scans: ranges, reverse order, snapshots, broken streams and older nodes."""
+"""Lists and scans: ranges, reverse order, snapshots and broken streams."""
 
 import base64
 from typing import Any
@@ -11,8 +11,6 @@ from sdk_driver import Command, Driver, Fields
 from sdk_profile import SDK, needs
 
 from troupe.kv.v1 import kv_pb2
-
-RANGES = ({"from_key": b"b"}, {"to_key": b"b"}, {"reverse": True})
 
 
 def keys_of(reply: Fields) -> list[bytes]:
@@ -145,36 +143,3 @@ class ScanEndTest(ListingScenario):
         driver.call("next", stream=scan.id, count=1)
         scan.close()
         self.assertTrue(scripted.cancelled.wait(node.DEADLINE))
-
-
-class OldNodeTest(ListingScenario):
-    """A node of release 0.3 ignores the range and the snapshot, and does not echo them."""
-
-    def test_a_list_fails_only_if_it_needs_a_range(self) -> None:
-        old, driver = self.scripted([kv_pb2.ListResponse(entries=[{"key": b"a"}])])
-        self.assertEqual(keys_of(driver.call("list", prefix=b"", from_key=b"", to_key=b"")), [b"a"])
-        # A newer node would refuse even an empty range until the upgrade is finalized.
-        self.assertFalse(old.requests[0].HasField("range"))
-        for options in RANGES:
-            self.assert_node_too_old(driver.send("list", prefix=b"", **options))
-
-    def test_the_echo_of_each_page_is_checked(self) -> None:
-        first = kv_pb2.ListResponse(entries=[{"key": b"b"}], next_page_token="t", range={"reverse": True})
-        _, driver = self.scripted([first], [kv_pb2.ListResponse(entries=[{"key": b"c"}])])
-        self.assert_node_too_old(driver.send("list", prefix=b"", reverse=True))
-
-    @needs("scan")
-    def test_a_scan_gives_no_entry_if_it_needs_a_range_or_a_snapshot(self) -> None:
-        old, driver = self.scripted([batch(b"a")])
-        self.assertEqual(keys_of(self.send_scan(driver, from_key=b"", to_key=b"").result()), [b"a"])
-        self.assertFalse(old.requests[0].HasField("range"))
-        for options in (*RANGES, {"snapshot": True}):
-            self.assert_node_too_old(self.send_scan(driver, count=1, **options))
-
-    @needs("scan")
-    def test_a_scan_does_not_resume_in_the_wrong_order(self) -> None:
-        scripted, driver = self.scripted([batch(b"b", range={"reverse": True}), STAY_OPEN], [batch(b"c")])
-        scan = self.scan(driver, reverse=True)
-        driver.call("next", stream=scan.id, count=1)
-        scripted.end_open_call(grpc.StatusCode.UNAVAILABLE)
-        self.assert_node_too_old(driver.send("next", stream=scan.id, count=1))

@@ -243,19 +243,3 @@ class NativeActorTest(ContextScenario):
         self.assertEqual(next_step(worker, "replied")["failure"]["code"], "OUT_OF_RANGE")
         self.assertEqual(self.relay("a", counter, "Get").result()["reply"], {"value": "5"})
         self.assert_fails(self.relay("a", counter, "Add", arg={"n": 1}), "FAILED_PRECONDITION")
-
-
-@needs("hosting")
-class OldNodeHostingTest(ContextScenario):
-    def test_a_node_of_release_0_3_gets_no_effect_that_it_would_ignore(self) -> None:
-        to = self.actor("b")
-        add = {"to": to, "method": "add", "arg": 1}
-        calls = [("request", {**add, "context": None}), ("notify", {"to": to, "n": 1}), ("passivate", None),
-                 ("relay", add), ("forward", {"to": to, "n": 1})]
-        scripted, driver = self.scripted([host_pb2.HostResponse(opened=True), self.invocations(calls)])
-        driver.call("host", type=self.name, durable=True, schema_version=1, stall=False)
-        *refused, sent = scripted.await_turns(len(calls))
-        for turn in refused:
-            self.assertEqual((turn.code, len(turn.sends), len(turn.tells), turn.passivate), (12, 0, 0, False), turn)
-            self.assertIn("upgrade", turn.error.lower())
-        self.assertEqual((sent.code, len(sent.sends)), (0, 1))

@@ -7,8 +7,6 @@ from scenario import MIB, Scenario
 from sdk_driver import Command
 from sdk_profile import needs
 
-from troupe.kv.v1 import kv_pb2
-
 
 @needs("retention")
 class RetentionTest(Scenario):
@@ -50,12 +48,6 @@ class RetentionTest(Scenario):
         self.assertEqual(self.update(max_bytes=0), [2, 0, 0])
         self.assert_fails(self.sdk.send("topic_update", topic=self.name + "x", max_messages=1), "NOT_FOUND")
 
-    def test_a_cluster_that_would_ignore_a_limit_is_not_asked(self) -> None:
-        _, driver = self.scripted([kv_pb2.GetLimitsResponse(cluster_version=10)])
-        for limit in ({"max_age_ms": 1000}, {"max_bytes": 1000}):
-            self.assert_node_too_old(driver.send("topic_create", topic=self.name, max_messages=0, **limit))
-        self.assert_node_too_old(driver.send("topic_update", topic=self.name, max_messages=1))
-
 
 class LargePoolTest(Scenario):
     def test_a_read_or_watch_of_more_than_2_mib_fails_and_smaller_paths_work(self) -> None:
@@ -91,7 +83,3 @@ class LargePoolTest(Scenario):
         grow().result()
         self.assert_fails(set_quota(100), "OUT_OF_RANGE")
         self.assertEqual(set_quota(0).result()["quota_bytes"], MIB // 2)
-
-    def test_an_older_cluster_is_not_asked_to_change_a_quota(self) -> None:
-        _, driver = self.scripted([kv_pb2.GetLimitsResponse(cluster_version=10)])
-        self.assert_node_too_old(driver.send("state_quota", pool=self.name, quota_bytes=100))

@@ -25,7 +25,6 @@ class RoutedNode(ScriptedNode):
     def __init__(self, version: int, routes: kv_pb2.Routes | None = None,
                  identity: kv_pb2.Routes.Identity | None = MEMBER) -> None:
         super().__init__([kv_pb2.SetResponse(version=version)])
-        self.cluster_version = 14
         self.routes = kv_pb2.Routes(sender=identity)
         self.routes.MergeFrom(routes or kv_pb2.Routes())
         # The steps for the sets of these keys replace the usual answer.

@@ -22,7 +22,7 @@ from troupe.kv.v1 import kv_pb2
 BY_ENDPOINT, BY_LEADER = 1, 2
 STRANGERS = {"another cluster": kv_pb2.Routes.Identity(node_id="foreign", process_id=MEMBER.process_id),
              "a clone": kv_pb2.Routes.Identity(node_id=MEMBER.node_id, process_id="clone"),
-             "release 0.3": None}
+             "no identity": None}
 LETTERS = string.ascii_lowercase.encode() * 200
 # By the length of a prefix of LETTERS. XXH3 changes its method between most of these neighbours.
 SLOTS_BY_LENGTH = {1: 59078, 3: 30895, 4: 25751, 8: 28485, 9: 57565, 16: 15676, 17: 51839, 33: 1408, 65: 4149,
@@ -182,13 +182,6 @@ class AdvertisedAddressTest(RoutingScenario):
         node.wait_until("the client asks who is there", lambda: self.served_by(driver) and stranger.identity_checks)
         self.assert_stays_with_endpoint(driver)
         self.assertEqual(stranger.requests, [])
-
-    def test_the_addresses_of_release_0_3_are_not_dialled(self) -> None:
-        link = self.enterContext(Balancer([self.routed(BY_LEADER).address]))
-        routes = led_by(link.address)
-        routes.ClearField("identities")
-        self.assert_stays_with_endpoint(self.routing_driver(self.routed(BY_ENDPOINT, routes, identity=None).address))
-        self.assertEqual(link.client_ports, [])
 
     def test_endpoints_only_routes_among_the_endpoints(self) -> None:
         leader = self.routed(BY_LEADER)

@@ -165,9 +165,6 @@ class Scenario(unittest.TestCase):
             self.assertEqual(error["reason"], reason, error)
         return error
 
-    def assert_node_too_old(self, command: Command) -> None:
-        self.assertIn("troupe upgrade finalize", self.assert_fails(command, "FAILED_PRECONDITION")["message"])
-
     def assert_unknown(self, command):
         error = command.error()
         self.assertTrue(error["unknown"], error)

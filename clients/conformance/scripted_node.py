@@ -30,7 +30,6 @@ REQUESTS = {"List": kv_pb2.ListRequest, "Scan": kv_pb2.ScanRequest, "BatchGet": 
 # A response, the error that ends the call, a pause in seconds, or STAY_OPEN, which waits for `end_open_call`.
 Step = Message | grpc.StatusCode | float | None
 STAY_OPEN = None
-KV_SERVICE, MAJORITY = "troupe.kv.v1.KvService", "troupe.majority"
 
 
 def details_of(code: grpc.StatusCode) -> list[str]:
@@ -80,10 +79,8 @@ class ScriptedNode(grpc.GenericRpcHandler):
         self.requests: list[Message] = []
         # The seconds that the node was given for each call that has a deadline.
         self.timeouts: list[float] = []
-        # Whether each name is SERVING. Health checks are neither scripted nor recorded.
-        self.health = {"": True, KV_SERVICE: True, MAJORITY: True}
-        # If it is set, GetLimits reports it, and is neither scripted nor recorded.
-        self.cluster_version: int | None = None
+        # Whether it reaches a majority. Health checks are neither scripted nor recorded.
+        self.serving = True
         self.has_sessions = True
         # If they are set, each answer in a session comes with them.
         self.routes: kv_pb2.Routes | None = None
@@ -117,11 +114,10 @@ class ScriptedNode(grpc.GenericRpcHandler):
 
     def _steps(self, request: Message, timeout: float | None = None) -> list[Step]:
         if isinstance(request, health_pb2.HealthCheckRequest):
-            if (serving := self.health.get(request.service)) is None:
-                return [grpc.StatusCode.NOT_FOUND]
-            return [health_pb2.HealthCheckResponse(status="SERVING" if serving else "NOT_SERVING")]
-        if self.cluster_version and isinstance(request, kv_pb2.GetLimitsRequest):
-            return [kv_pb2.GetLimitsResponse(cluster_version=self.cluster_version)]
+            return [health_pb2.HealthCheckResponse(status="SERVING" if self.serving else "NOT_SERVING")]
+        # The Go SDK sends this to see whether a node is frozen.
+        if isinstance(request, kv_pb2.GetLimitsRequest):
+            return [kv_pb2.GetLimitsResponse()]
         if timeout is not None:
             self.timeouts.append(timeout)
         self.requests.append(request)

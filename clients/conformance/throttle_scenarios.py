@@ -11,8 +11,6 @@ from sdk_profile import needs, slow
 from workflow_scenarios import QUICK_RETRIES, WorkflowScenario
 from workflow_scripts import fan
 
-from troupe.actor.v1 import host_pb2
-
 # The second permit comes after 1,000 s.
 RARELY = 0.001
 
@@ -81,14 +79,6 @@ class ThrottleTest(JobScenario):
         limits = [{"name": f"{self.name}/{number}", "per_second": 1000} for number in range(2)]
         self.assertRegex(self.send_run("a", throttle=limits).error()["message"], "(?i)throttle")
         self.assertEqual(starts_of(worker), [])
-
-    def test_an_older_node_gives_the_remedy(self) -> None:
-        opened = host_pb2.HostResponse(opened=True, accepts_requests=True, accepts_job_options=True)
-        scripted, driver = self.scripted([opened, self.invocations([("run", self.job(1))])], [opened])
-        scripted.cluster_version = 14
-        driver.call("host", type=self.name, durable=True, schema_version=1, stall=False)
-        (turn,) = scripted.await_turns(1)
-        self.assertIn("troupe upgrade finalize", turn.error)
 
     @slow
     def test_jobs_whose_times_have_passed_without_a_worker_do_not_start_in_a_burst(self) -> None:

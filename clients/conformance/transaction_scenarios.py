@@ -139,9 +139,3 @@ class TransactionTest(Scenario):
                 reply = self.sdk.call("next", stream=scan.id)
                 self.assertEqual([each.bytes("key") for each in reply["entries"]], sorted(self.keys, reverse=reverse))
                 self.assertEqual(total(reply), 0, reply)
-
-    @needs("get_many")
-    def test_an_atomic_read_fails_on_a_node_that_ignores_the_option(self) -> None:
-        old, driver = self.scripted([kv_pb2.BatchGetResponse(results=[{"exists": True}, {"exists": True}])])
-        self.assert_node_too_old(driver.send("get_many", keys=[b"a", b"b"]))
-        self.assertTrue(old.requests[0].atomic)

@@ -7,7 +7,7 @@ import time
 import grpc
 from google.protobuf.message import Message
 from scenario import Scenario
-from scripted_node import KV_SERVICE, MAJORITY, STAY_OPEN, ScriptedNode, Step
+from scripted_node import STAY_OPEN, ScriptedNode, Step
 from sdk_driver import Command, Driver
 from sdk_profile import slow
 
@@ -24,15 +24,7 @@ def written(version: int) -> Message:
     return kv_pb2.SetResponse(version=version)
 
 
-class ProbedNode(ScriptedNode):
-    def _steps(self, request: Message, timeout: float | None = None) -> list[Step]:
-        # The Go SDK sends this to see whether a node is frozen.
-        if isinstance(request, kv_pb2.GetLimitsRequest):
-            return [kv_pb2.GetLimitsResponse()]
-        return super()._steps(request, timeout)
-
-
-class StallingNode(ProbedNode):
+class StallingNode(ScriptedNode):
     """Stops its client for a while, just when that waits for the answer to its first probe during a call."""
 
     def __init__(self, *calls: list[Step]) -> None:
@@ -54,7 +46,7 @@ class StallingNode(ProbedNode):
 class WaitingTest(Scenario):
     def two_nodes(self, first: list[Step], later: list[Step]) -> tuple[ScriptedNode, ScriptedNode, Driver]:
         """The first call to the first node gets `first`, and all others get `later`."""
-        a, b = self.enterContext(ProbedNode(first, later)), self.enterContext(ProbedNode(later))
+        a, b = self.enterContext(ScriptedNode(first, later)), self.enterContext(ScriptedNode(later))
         return a, b, self.start_driver([a.address, b.address])
 
     def write(self, driver: Driver, timeout_ms: int = 20_000) -> Command:
@@ -69,36 +61,20 @@ class WaitingTest(Scenario):
     @slow
     def test_a_client_does_not_blame_its_node_for_its_own_stall(self):
         a = self.enterContext(StallingNode([STALL + LONG_WAIT, written(1)], [STAY_OPEN]))
-        b = self.enterContext(ProbedNode([STAY_OPEN]))
+        b = self.enterContext(ScriptedNode([STAY_OPEN]))
         a.client = self.start_driver([a.address, b.address])
         self.assertEqual(self.write(a.client).result().int64("version"), 1)
 
     def test_a_call_leaves_a_node_in_a_minority(self):
         a, b, driver = self.two_nodes([STAY_OPEN], [written(2)])
-        a.health[MAJORITY] = False
+        a.serving = False
         self.assertEqual(self.write(driver).result().int64("version"), 2)
         self.assertEqual(a.requests, b.requests)
         self.assertGreater(b.timeouts[0], 15)
-
-    def test_a_node_of_release_0_4_is_an_alternative(self):
-        a, b, driver = self.two_nodes([STAY_OPEN], [written(2)])
-        a.health[MAJORITY] = False
-        del b.health[MAJORITY]
-        self.assertEqual(self.write(driver).result().int64("version"), 2)
-        self.assertGreater(b.timeouts[0], 15)
-
-    @slow
-    def test_a_call_leaves_a_node_of_release_0_4_that_is_cut_off(self):
-        a, b, driver = self.two_nodes([STAY_OPEN], [written(2)])
-        del a.health[MAJORITY], b.health[MAJORITY]
-        a.health[KV_SERVICE] = False
-        self.assertEqual(self.write(driver).result().int64("version"), 2)
-        self.assertEqual(a.requests, b.requests)
-        self.assertGreater(b.timeouts[0], 10)
 
     @slow
     def test_a_call_leaves_a_node_that_is_silent(self):
-        other = self.enterContext(ProbedNode([written(2)]))
+        other = self.enterContext(ScriptedNode([written(2)]))
         proxy, driver = self.through_proxy(other.address)
         proxy.drop_replies()
         started = time.monotonic()
@@ -108,7 +84,7 @@ class WaitingTest(Scenario):
     @slow
     def test_a_call_gets_its_refusal_if_no_node_serves(self):
         a, b, driver = self.two_nodes([LONG_WAIT, OVERLOADED], [OVERLOADED])
-        a.health[MAJORITY] = b.health[MAJORITY] = False
+        a.serving = b.serving = False
         self.assert_fails(self.write(driver, timeout_ms=5000), "RESOURCE_EXHAUSTED")
 
     def test_no_retry_starts_too_late_to_be_refused(self):

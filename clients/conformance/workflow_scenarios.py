@@ -366,7 +366,7 @@ class WorkflowContractTest(WorkflowScenario):
             other.call("flow_cancel", **run)
             self.assert_fails(other.send("flow_result", **run), "CANCELLED")
 
-    def test_a_client_pauses_between_its_calls_to_a_node_that_cannot_wait_for_a_commit(self) -> None:
+    def test_a_client_pauses_between_its_calls_to_a_node_that_answers_before_a_commit(self) -> None:
         def answer(version: int, **fields: Any) -> list[virtual_pb2.ActorStatus]:
             state = {"workflow": 1, "input": {}, "started_ms": 1, "epoch": 0, "log": [], "signals": [],
                      "of_a_later_release": 1, **fields}
@@ -376,7 +376,6 @@ class WorkflowContractTest(WorkflowScenario):
         self.enterContext(mock.patch.dict(scripted_node.REQUESTS, GetActorStatus=virtual_pb2.GetActorStatusRequest))
         scripted, driver = self.scripted(*[answer(7, status="running")] * polls,
                                          answer(8, status="completed", ended_ms=2, result="done"))
-        scripted.cluster_version = 12
         began = time.monotonic()
         self.assertEqual(driver.call("flow_result", type=self.name, run="a")["result"], "done")
         self.assertGreater(time.monotonic() - began, 0.05)

@@ -43,5 +43,5 @@ case $2 in
   dart) at_least 3.12 dart --version || use_conda_package dart-sdk=3.12.1 'Dart 3.12' ;;
 esac
 "clients/$2/check.sh" "$3" >&2 || exit 1
-# The benchmark uses the Go SDK. The tree of release 0.3 has no bench/.
-[[ $2 != go || ! -d bench ]] || bench/messaging/check.sh >&2 || exit 1
+# The benchmark uses the Go SDK.
+[[ $2 != go ]] || bench/messaging/check.sh >&2 || exit 1

@@ -23,3 +23,9 @@ class ReleasedSdkLoad:
         self._test.assertIsNone(self._process.poll(), "the load has failed, and has printed why")
         self._process.stdin.write(b"\n")
         self._test.assertEqual(self._process.stdout.readline(), b"ok\n")
+
+    def close(self):
+        """Ends the load, after a last check that no request has failed."""
+        self.await_progress()
+        self._process.kill()
+        self._process.wait()

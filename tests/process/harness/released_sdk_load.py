@@ -1,4 +1,4 @@
-"""A load that checks every reply, for the Python SDKs since release 0.5. It never retries, and exits with 1 on errors.
+"""A load that checks every reply, for the previous release's Python SDK. It never retries, and exits with 1 on errors.
 
 The argument lists the endpoints. It answers each line of its input once every workload has made progress since.
 """

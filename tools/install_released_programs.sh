@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Builds the previous release from the Git history into CACHE, once, and prints its directory. That has troupe-node,
+# troupe, and the Python SDK in python/. Exits with 3, and prints why, if it cannot.
+#   install_released_programs.sh CACHE
+# The programs load system libraries, so CACHE should be the build cache, which is specific to their versions.
+# shellcheck disable=SC1091,SC2154  # previous_release.sh sets the variables
+set -euo pipefail
+source tools/previous_release.sh
+
+mkdir -p "$1"
+release=$(cd "$1" && pwd)/release-$previous_release
+
+build() (
+  sources=$(mktemp -d)
+  trap 'rm -rf "$sources"' EXIT
+  git archive "$previous_commit" | tar -x -C "$sources"
+  mkdir "$sources/.troupe"
+  for settings in .troupe/{cache,compiler}.bazelrc; do
+    [[ ! -f $settings ]] || cp "$settings" "$sources/.troupe"
+  done
+  cd "$sources"
+  trap '"${TROUPE_BAZEL:-/usr/bin/bazel}" clean --expunge; rm -rf "$sources"' EXIT
+  tools/run_bazel.sh build --config=opt //apps:troupe-node //apps:troupe
+  rm -rf "$release"
+  mkdir -p "$release/python"
+  cp -r clients/python/troupe "$release/python"
+  install bazel-bin/apps/{troupe-node,troupe} "$release"
+)
+
+# Other checkouts share the directory. Bazel's server must not inherit the lock.
+exec 8>"$release.lock"
+flock 8
+if [[ ! -e $release/complete ]]; then
+  require_history
+  build >&2 8>&-
+  touch "$release/complete"
+fi
+echo "$release"

@@ -21,7 +21,7 @@ cache_key() {
 }
 
 # Applies find's actions "$2"... to the entries whose kind matches $1. No other file is ever counted or deleted.
-# The kinds: ac (Bazel's action results), cas (the outputs that they refer to) and lint (clean clang-tidy runs).
+# The kinds: ac (Bazel's action results), cas (the outputs that they refer to) and lint (clean results of clang-tidy and GCC).
 find_entries() {
   find . -regextype posix-extended -type f -regex "\./[0-9a-f]{16}/($1)/[0-9a-f]{2}/[0-9a-f]{64}" "${@:2}"
 }

@@ -15,14 +15,15 @@ import tempfile
 from pathlib import Path
 
 import llvm
+from cpp_sources import MAIN, text_alone, text_in_unit
 from job import CORES, Job
 
 # Any other library comes from Debian, such as wslay, which conda-forge lacks.
 PACKAGES = ("libgrpc libprotobuf libabseil glog rocksdb gtest gmock xxhash tomlplusplus libedit libnghttp2 libhwloc "
-            "libmicrohttpd prometheus-cpp nlohmann_json zlib libarchive openssl").split()
+            "libmicrohttpd prometheus-cpp nlohmann_json zlib libarchive libunistring openssl").split()
 REPORTED_PACKAGES = ("libgrpc", "libprotobuf", "libabseil", "glog", "rocksdb")
 FOLDERS = "actor apps bench clients/cpp cluster durable kvstore proto server support tests tools".split()
-# These are the frozen examples of earlier releases, a benchmark of another actor library, and other systems' sources.
+# These are a benchmark of another actor library, and other systems' sources.
 LEFT_OUT = ("bench/peers", "actor/platform/macos.cc", "actor/platform/windows.cc")
 NEEDS_MICROMAMBA = "it needs micromamba on the PATH, to get the libraries from conda-forge"
 
@@ -33,7 +34,6 @@ WARNINGS = [
 ]
 # The compiler would find a header that a library has dropped in Debian's older version of that library.
 DEBIAN_HEADER = re.compile(r"(?<!\S)/usr/include/(?:absl|glog|google|grpc|grpcpp|rocksdb)/\S+")
-MAIN = re.compile(r"^int main\(", re.MULTILINE)
 UNIT_SIZE = 40
 
 
@@ -66,19 +66,6 @@ def units(sources: list[Path]) -> list[list[Path]]:
         alone = MAIN.search(source.read_text())
         groups.setdefault((source if alone else source.parent, source.stem.endswith("_test")), []).append(source)
     return [group[i : i + UNIT_SIZE] for group in groups.values() for i in range(0, len(group), UNIT_SIZE)]
-
-
-def text_alone(source: Path) -> str:
-    return f'#line 1 "{source}"\n{source.read_text()}\n'
-
-
-def text_in_unit(source: Path) -> str:
-    """Gives the helpers of a test their own namespace, as module_tests.bzl does."""
-    text = text_alone(source)
-    if source.stem.endswith("_test"):
-        text = re.sub(r"(?m)^namespace \{$", f"namespace {source.stem}_cc {{ namespace {{", text)
-        text = re.sub(r"(?m)^\}  // namespace$", "}}", text)
-    return text
 
 
 class Compiler:

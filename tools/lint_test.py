@@ -12,6 +12,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 VENV = Path(sys.argv.pop(1)).resolve()
 BAD_CPP = "inline double Half(int n) { return 1.0 * (n / 2); }\n"
+# Clang accepts this.
+DANGLING_ELSE = "#define EXPECT(x) if (x) ; else return\nvoid Check(bool a, bool b) { if (a) EXPECT(b); }\n"
 BAD_SHELL = "#!/bin/sh\necho $1\n"
 
 
@@ -79,8 +81,8 @@ class LintTest(unittest.TestCase):
     def test_a_clean_result_is_cached_until_an_indirect_header_changes(self):
         self.write({"old.h": "using Number = double;\n", "include/forward.h": '#include "old.h"\n',
                     "a.cc": '#include "forward.h"\n' + BAD_CPP.replace("int n", "Number n")})
-        self.assertIn("0 of 1 cached", self.lint(0))
-        self.assertIn("1 of 1 cached", self.lint(0, "--all"))
+        self.assertIn("clang-tidy: 0 of 1 cached", self.lint(0))
+        self.assertIn("clang-tidy: 1 of 1 cached", self.lint(0, "--all"))
         self.write({"old.h": "using Number = int;\n"})
         for _ in range(2):
             self.assertIn("bugprone-integer-division", self.lint(1, "--all"))
@@ -92,8 +94,8 @@ class LintTest(unittest.TestCase):
         self.assertRegex(self.lint(1), r"3 of 4 cached(?s:.*)common.h:1.*integer-division(?s:.*)1 of 1 checked")
         self.write({"common.h": "int Two();\n"})
         self.lint(0)
-        self.assertIn("4 of 4 cached", self.lint(0))
-        self.assertIn("3 of 3 checked", self.lint(0, "--all"))
+        self.assertIn("clang-tidy: 4 of 4 cached", self.lint(0))
+        self.assertIn("clang-tidy: 3 of 3 checked", self.lint(0, "--all"))
 
     def test_tests_with_helpers_of_one_name_are_checked_in_one_run(self):
         self.write({f"a/{name}_test.cc": f"namespace {{\n{BAD_CPP}}}  // namespace\n" for name in "xy"})
@@ -105,7 +107,7 @@ class LintTest(unittest.TestCase):
         self.write({"old.h": BAD_CPP, "a.cc": '#include "old.h"\n'})
         self.lint(0)
         self.write({".clang-tidy": "Checks: bugprone-*\nWarningsAsErrors: '*'\n"})
-        self.assertIn("0 of 1 cached", self.lint(0))
+        self.assertIn("clang-tidy: 0 of 1 cached", self.lint(0))
         self.write({"tools/lint_exempt.txt": ""})
         self.assertIn("old.h:1", self.lint(1))
 
@@ -113,16 +115,37 @@ class LintTest(unittest.TestCase):
         clean = "static int Same() { return 1; }\n"
         self.write({"a/1.cc": clean, "a/2.cc": clean, "b/1.cc": clean, "b/2.cc": "int Other();\n"})
         self.lint(0)
-        self.assertIn("4 of 4 cached", self.lint(0))
+        self.assertIn("clang-tidy: 4 of 4 cached", self.lint(0))
         self.write({"a/1.cc": BAD_CPP, "a/2.cc": BAD_CPP, "b/1.cc": "int Other();\n", "b/2.cc": BAD_CPP})
         for _ in range(2):
             output = self.lint(1)
             for name in ("a/1.cc", "a/2.cc", "b/2.cc"):
                 self.assertRegex(output, name + r":\d.*integer-division")
 
+    def test_gcc_reads_the_changed_files_even_if_they_are_exempt(self):
+        self.git("init")
+        self.commit({"a/unchanged.cc": DANGLING_ELSE})
+        self.commit({"a/fine.cc": "int Fine();\n"})
+        self.assertIn("g++: 1 of 1 checked", self.lint(0))
+        self.write({"old.h": DANGLING_ELSE})
+        output = self.lint(1)
+        self.assertRegex(output, r"(?s)g\+\+: 1 of 2 cached.*old.h:2:.*dangling-else.*failed: g\+\+\n")
+        self.assertNotIn("unchanged.cc", output)
+
+    def test_gcc_tells_an_error_from_a_clash_of_names_in_its_unit(self):
+        self.write({f"a/{name}/a.cc": "int Same() { return 1; }\n" for name in "xyz"} | {"a/y/b.cc": DANGLING_ELSE})
+        for cached in (0, 3):
+            output = self.lint(1)
+            self.assertIn(f"g++: {cached} of 4 cached", output)
+            self.assertEqual(re.findall(r"(?m)^(\S+):\d+:\d+: error", output), ["a/y/b.cc"])
+
+    def test_gcc_does_not_pass_the_files_after_a_fatal_error(self):
+        self.write({"a/x/a.cc": '#include "missing.h"\n', "a/y/a.cc": DANGLING_ELSE})
+        self.assertRegex(self.lint(1), r"a/y/a.cc:2:.*dangling-else")
+
     def test_a_forwarding_header_costs_no_run(self):
         self.write({"old.h": BAD_CPP, "a.h": '// Moved.\n#ifndef A_H_\n#define A_H_\n\n#include "old.h"\n#endif\n'})
-        self.assertIn("0 of 0 cached", self.lint(0))
+        self.assertIn("clang-tidy: 0 of 0 cached", self.lint(0))
 
     def test_an_unwritable_cache_is_no_failure(self):
         self.write({"a.cc": "int main() {}\n"})

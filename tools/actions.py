@@ -10,13 +10,13 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from bazel_tests import BAZEL, ORDINARY, Tests, build, process_tests
-from job import CORES, Job, log_of
+from bazel_tests import BAZEL, GATE_PROCESS_TESTS, SIMULATIONS, Tests, build, process_tests
+from checkout import describe_commit
+from job import CORES, RUN_PROGRESS, Job, log_of
 
 GENERATED_HEADERS = "kind(genrule, //proto/...) + kind(_protoc, //...)"
 # This also builds every other target, for links.py.
 BENCHMARK_TESTS = Tests("opt", tags="bench", flags=("--nobuild_tests_only",))
-RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
 
 
 def checks(summary: str, commands: dict[str, str], needs: dict[str, str] | None = None) -> Callable[[Job], None]:
@@ -41,7 +41,7 @@ def lint(job: Job, everything: bool = False) -> None:
     if not (venv := install_linters(job)):
         return
     flags = ["--all"] if everything or "all" in job.flags else []
-    with job.line(summary="clang-format, shellcheck, ruff, mypy, clang-tidy; the log is .troupe/lint.log"):
+    with job.line(summary="clang-format, shellcheck, ruff, mypy, clang-tidy, GCC; the log is .troupe/lint.log"):
         if shutil.which("clang-format-14"):
             job.check("format", "tools/check_format.sh")
         else:
@@ -50,7 +50,7 @@ def lint(job: Job, everything: bool = False) -> None:
         generate = f'"$0" query "{GENERATED_HEADERS}" | xargs tools/run_bazel.sh build --config=quick'
         if job.check("headers", "bash", "-o", "pipefail", "-c", generate, BAZEL, cases=0):
             job.check("lint", "tools/lint.py", f"--venv={venv}", f"--cache={job.build_cache}/lint", *flags,
-                      progress=r"^clang-tidy: \d.*", again=" ".join(["./run lint", *flags]))
+                      progress=r"^(?:clang-tidy|g\+\+): \d.*", again=" ".join(["./run lint", *flags]))
         within_limit = job.check("compile-cost", "tools/compile_cost.py")
     if within_limit:
         print(log_of("compile-cost"), end="")
@@ -83,6 +83,44 @@ def typescript_reference(job: Job) -> None:
         write_reference(job, *npm, "run", "docs", "--", "--out", "../../dist/docs/typescript")
 
 
+def ci(job: Job) -> None:
+    with job.line(summary=".ci/run; the log is .troupe/ci.log"):
+        job.check_nested_run("ci", ".ci/run")
+
+
+def released_programs(job: Job) -> str | None:
+    return job.install("previous", "tools/install_released_programs.sh", job.build_cache, needs="the Git history")
+
+
+def gcc_build(job: Job) -> None:
+    """Compiles all that the steps before the sanitizers run. Of the C++ tests, these are only the simulations."""
+    if build(job, "opt", "//apps:programs") and SIMULATIONS.build(job) and GATE_PROCESS_TESTS.build(job):
+        job.passed += 1
+    released_programs(job)
+
+
+def random_seed_offset() -> int:
+    """Some simulations keep a seed in an int, so this leaves room below 2^31."""
+    return random.randrange(1, 1_000_000) * 1000
+
+
+def search(job: Job, tests: Tests) -> None:
+    """Runs seeded tests from a random seed on, so that two searches of one commit cover different runs."""
+    offset, commit = random_seed_offset(), describe_commit()
+    print(f"the seeds begin at {offset + 1}, at commit {commit}", flush=True)
+    tests(job, TROUPE_SEED_OFFSET=str(offset))
+    if job.failed:
+        print(f"A seed repeats its run only at commit {commit}, with the same compiler. Turn it into a directed test.")
+
+
+def gate_process_tests(job: Job) -> None:
+    if GATE_PROCESS_TESTS.build(job):
+        # Beside gigabytes of new programs, a test can wait tens of seconds for the disk.
+        with job.line("sync", "the new programs are on disk"):
+            job.call("sync", "sync", "--file-system", "bazel-bin/")
+        GATE_PROCESS_TESTS(job)
+
+
 def with_go_program(job: Job, installer: str) -> None:
     """Builds the Go program of the step NAME, and runs the process test NAME_test with its path in $NAME."""
     if program := job.install("install", installer, f"{job.cache}/{job.name}", needs="Go's module proxy"):
@@ -93,17 +131,29 @@ def etcd_programs(job: Job, kind: str) -> str | None:
     return job.install(kind, "tests/etcd/install.sh", f"{job.cache}/etcd", kind, needs="Go's module proxy")
 
 
+def history_checker(job: Job) -> str | None:
+    return job.install("checker", "tests/porcupine/install.sh", f"{job.cache}/porcupine", needs="Go's module proxy")
+
+
+def mixed_cluster(job: Job) -> None:
+    if old := released_programs(job):
+        process_tests("mixed_cluster", "mixed_backup")(job, OLD_PROGRAMS=old)
+        if checker := history_checker(job):
+            process_tests("mixed_porcupine")(job, "mixed-history", OLD_PROGRAMS=old, PORCUPINE=checker)
+
+
 def etcd(job: Job) -> None:
-    """Other projects' programs against the nodes' etcd endpoint. They run in turn, since each keeps two cores busy."""
+    """etcd's own programs against the nodes' etcd endpoint. They run in turn, since each keeps two cores busy."""
     if tools := etcd_programs(job, "tools"):
         process_tests("etcd_differential")(job, "differential", ETCD_TOOLS=tools)
         process_tests("etcdctl")(job, "etcdctl", ETCD_TOOLS=tools)
         process_tests("etcdctl_auth")(job, "etcdctl-auth", ETCD_TOOLS=tools)
         process_tests("etcd_migration")(job, "migration", ETCD_TOOLS=tools)
-        if checker := job.install("checker", "tests/porcupine/install.sh", f"{job.cache}/porcupine"):
+        if checker := history_checker(job):
             process_tests("etcd_porcupine")(job, "history", ETCD_TOOLS=tools, PORCUPINE=checker)
-        if kubernetes := deploy_tool(job, "kubernetes"):
-            process_tests("etcd_kubernetes")(job, "apiserver", ETCD_TOOLS=tools, KUBERNETES_TOOLS=kubernetes)
+
+
+def etcd_clients(job: Job) -> None:
     registries = "Go's module proxy and Maven Central"
     if clients := job.install("clients", "tests/etcd/clients/install.sh", f"{job.cache}/etcd", needs=registries):
         process_tests("etcd_clients")(job, "java-and-go", ETCD_CLIENTS=clients)
@@ -112,7 +162,9 @@ def etcd(job: Job) -> None:
         process_tests("python_clients")(job, "python-clients", ETCD_PYTHON_CLIENTS=venv)
 
 
-def kubernetes_storage(job: Job) -> None:
+def kubernetes(job: Job) -> None:
+    if (tools := etcd_programs(job, "tools")) and (programs := deploy_tool(job, "kubernetes")):
+        process_tests("etcd_kubernetes")(job, "apiserver", ETCD_TOOLS=tools, KUBERNETES_TOOLS=programs)
     if tests := etcd_programs(job, "storage"):
         process_tests("etcd_storage")(job, STORAGE_TESTS=tests)
 
@@ -140,8 +192,8 @@ def deploy(job: Job, package: str) -> None:
     if actionlint := deploy_tool(job, "actionlint"):
         with job.line("workflows", ".github/workflows"):
             job.check("workflows", actionlint, *glob.glob(".github/workflows/*.yml"))
-    if kubernetes := deploy_tool(job, "kubernetes"):
-        process_tests("deploy_manifests")(job, "manifests", KUBERNETES_TOOLS=kubernetes)
+    if programs := deploy_tool(job, "kubernetes"):
+        process_tests("deploy_manifests")(job, "manifests", KUBERNETES_TOOLS=programs)
 
 
 def image(job: Job) -> None:
@@ -152,8 +204,8 @@ def image(job: Job) -> None:
 
 def fuzz(job: Job, minutes: int = 2) -> None:
     """Each target is one case, and continues from its corpus in .troupe/fuzz/."""
-    fuzzer = "bazel-fuzz-bin/tests/fuzz/fuzz"
-    if not build(job, "fuzz", "//tests/fuzz"):
+    fuzzer = "bazel-asan-bin/tests/fuzz/fuzz"
+    if not build(job, "asan", "//tests/fuzz"):
         return
     with job.line():
         if not (targets := job.call("fuzz", fuzzer, capture=True)[1].split()):
@@ -178,15 +230,6 @@ def benchmarks(job: Job) -> None:
     build(job, "quick", "//apps:troupe-bench")
 
 
-def commands(job: Job) -> None:
-    Tests("opt", tags=f"external,{ORDINARY}")(job, "manual")
-    checks("./run demo, the README's commands with its programs, and ./run long with few seeds", {
-        "demo": "./run demo --yes",
-        "readme": "tests/readme_test.py README.md",
-        "long": "tools/long_test.sh",
-    })(job)
-
-
 def coverage(job: Job) -> None:
     with job.line():
         job.check("coverage", "tools/coverage.py", "actor", "--least=90")
@@ -198,7 +241,11 @@ def long_tests(job: Job, bazel_flags: str) -> None:
     # With a time limit, at least one round runs.
     values = {"rounds": 1, **job.flags, "minutes": minutes, "seconds": minutes * 60}
     flags = ("--test_timeout=604800", *bazel_flags.format(**values).split())
-    Tests("opt", tags=f"long-{job.name}", flags=flags)(job)
+    tests = Tests("opt", tags=f"long-{job.name}", flags=flags)
+    if "seeds" in job.flags:
+        search(job, tests)
+    else:
+        tests(job)
 
 
 def gigabytes(job: Job) -> None:
@@ -216,15 +263,15 @@ def catch_up(job: Job) -> None:
 
 
 def raft(job: Job) -> None:
-    """One case: the first --seeds schedules, or batches from a random seed on until --minutes are over."""
+    """One case: from a random seed on, either --seeds schedules, or batches until --minutes are over."""
     if not build(job, "opt", "//tests/raft:check-raft"):
         return
     deadline = time.monotonic() + int(job.flags.get("minutes", 0)) * 60
-    first, batch = (1, int(job.flags["seeds"])) if "seeds" in job.flags else (random.getrandbits(32) * 1000, 20000)
+    first, batch = random_seed_offset() + 1, int(job.flags.get("seeds", 20000))
     with job.line():
         done = 0
         while not done or (not job.failed and time.monotonic() < deadline):
             job.check("raft", "bazel-bin/tests/raft/check-raft", f"--schedules={batch}", f"--first={first + done}",
                       f"--threads={CORES}", progress=r"^\d+ schedules, \d+ violations", cases=0)
             done += batch
-        job.passed, job.summary = 1 - job.failed, f"{done} schedules from seed {first} on"
+        job.passed, job.summary = 1 - job.failed, f"{done} schedules from seed {first} on, at {describe_commit()}"

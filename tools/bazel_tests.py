@@ -47,6 +47,13 @@ class Tests:
     tags: str = ""  # as for --test_tag_filters
     flags: tuple[str, ...] = ()
 
+    def build(self, job: Job) -> bool:
+        """Builds the tests without running any, so that no compiler competes with them later."""
+        with job.line("build", f"the tests of {self.targets}"):
+            flags = (f"--config={self.config}", "--build_tests_only", f"--test_tag_filters={self.tags}")
+            command = ("tools/run_bazel.sh", "build", *flags, "--", *self.targets.split())
+            return job.check("build", *command, progress=PROGRESS, cases=0)
+
     def __call__(self, job: Job, name: str = "", /, **environment: str) -> None:
         name, sanitized = name or job.name, self.config in ("asan", "tsan")
         memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
@@ -56,8 +63,6 @@ class Tests:
         setup = [f"--config={self.config}", *(f"--test_env={key}={value}" for key, value in environment.items())]
         flags = ["--build_tests_only", "--keep_going", "--test_output=summary", f"--local_test_jobs={at_once}",
                  f"--build_event_json_file={events}", f"--test_tag_filters={self.tags}", *self.flags]
-        if job.attempt:
-            flags += ["--cache_test_results=auto", f"--test_env=GATE_ATTEMPT={job.attempt}"]
         with job.line(name):
             command = ("tools/run_bazel.sh", "test", *setup, *flags, "--", *self.targets.split())
             status, _ = job.call(name, *command, progress=PROGRESS)
@@ -67,30 +72,17 @@ class Tests:
                 errors = "".join(re.findall(r"(?m)^(?:ERROR|.*error:).*\n(?:.*\n){0,12}", log_of(name))).splitlines()
                 print(*errors[:60] or log_of(name).splitlines()[-40:], sep="\n")
                 print(f"the whole log is .troupe/{name}.log")
+            # Without their number, a command would not reach the seed at which a long search has crashed.
+            seeds = [flag for flag in self.flags if flag.startswith("--test_env=TROUPE_SEEDS=")]
             # Some cases never run under a sanitizer.
             no_skips = "no-skips" in job.flags and not sanitized
-            passed, failed, skipped, job.summary = report(events, status, BAZEL, setup, no_skips)
+            passed, failed, skipped, job.summary = report(events, status, BAZEL, setup + seeds, no_skips)
             job.passed, job.failed, job.skipped = job.passed + passed, job.failed + failed, job.skipped + skipped
-            job.complete &= sanitized or not skipped
-
-    def sources(self) -> set[str] | None:
-        """The files that the tests depend on, or None if Bazel cannot tell."""
-        tests = f"tests({self.targets.replace(' //', ' + //').replace(' -//', ' - //')})"
-        tags = self.tags.split(",") if self.tags else []
-        if wanted := "|".join(tag for tag in tags if tag[0] != "-"):
-            tests = rf'attr(tags, "[\[ ]({wanted})[,\]]", {tests})'
-        if unwanted := "|".join(tag[1:] for tag in tags if tag[0] == "-"):
-            tests += rf' - attr(tags, "[\[ ]({unwanted})[,\]]", {tests})'
-        if not (labels := query(f'kind("source file", deps({tests}))')):
-            return None
-        files = [Path(label.partition("//")[2].replace(":", "/").lstrip("/")) for label in labels]
-        # Python follows a test's link out of the sandbox, so it can import a neighbour that no BUILD file declares.
-        for file in files:
-            if file.suffix == ".py" and file.exists():
-                modules = re.findall(r"(?m)^\s*(?:from|import) (\w+)", file.read_text())
-                files += [path for path in map(file.with_stem, modules) if path.exists() and path not in files]
-        return set(map(str, files))
 
 
 def process_tests(*names: str, config: str = "opt") -> Tests:
     return Tests(config, " ".join(f"//tests/process:{name}_test" for name in names))
+
+
+SIMULATIONS = Tests("opt", "//... -//tests/process/...", "gate,-mutants")
+GATE_PROCESS_TESTS = Tests("opt", "//tests/process/...", "gate")

@@ -19,6 +19,11 @@ def git(*arguments: str, **environment: str) -> str | None:
     return None if done.returncode else os.fsdecode(done.stdout).strip()
 
 
+def describe_commit() -> str:
+    """HEAD's short ID, with "-dirty" if the work tree differs from it."""
+    return git("describe", "--always", "--abbrev=10", "--dirty", "--exclude=*") or "unknown"
+
+
 def base_commit() -> str | None:
     """Where the branch left origin/main, or RECENT_COMMITS back if that is HEAD or unknown. None without history."""
     base = git("merge-base", "HEAD", "origin/main")

@@ -14,6 +14,7 @@ from pathlib import Path
 
 UNAVAILABLE = 3  # the exit code of a script that cannot work on this machine, and has printed why
 CORES = len(os.sched_getaffinity(0))
+RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
 interrupted = threading.Event()
 
 
@@ -55,11 +56,9 @@ class Job:
     build_packages: list[str]
     flags: dict[str, str]  # those of ./run, without their dashes
     background: bool = False
-    attempt: str = ""  # Bazel may reuse the test results of the same attempt
     passed: int = 0
     failed: int = 0
     skipped: int = 0
-    complete: bool = True  # false if it skipped something that a later run may be able to test
     summary: str = ""  # the text of the current progress line
     times: list[tuple[str, str, float]] = dataclasses.field(default_factory=list)
 
@@ -109,7 +108,7 @@ class Job:
             self.failed += 1
         else:
             self.skipped += 1
-        self.complete, self.summary = False, reason
+        self.summary = reason
 
     def check(self, name: str, *command: str, progress: str = "", again: str = "", cases: int = 1) -> bool:
         """Calls a command, which counts as `cases` passed cases or as one failure."""
@@ -119,6 +118,13 @@ class Job:
         else:
             self.passed += cases
         return status == 0
+
+    def check_nested_run(self, name: str, *command: str, again: str = "") -> None:
+        """Calls a command that starts ./run, and takes over the counts that it prints. Without any, it is one case."""
+        if self.check(name, *command, progress=RUN_PROGRESS, again=again, cases=0):
+            counts = re.findall(r"(?m)^(\d+) passed, 0 failed(?:, (\d+) skipped)?$", log_of(name))
+            self.passed += sum(int(passed) for passed, _ in counts) if counts else 1
+            self.skipped += sum(int(skipped or 0) for _, skipped in counts)
 
     def install(self, name: str, *command: str, needs: str = "the network", required: bool = False) -> str | None:
         """Returns the path that an installing script prints. Otherwise counts a skip or a failure, and returns None.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests ./run long from end to end, with few seeds. The gate starts this from the top of the tree.
+# Tests ./run long from end to end, with few seeds. ./run long scripts starts this from the top of the tree.
 # runner_test.py tests what does not need a build.
 set -euo pipefail
 

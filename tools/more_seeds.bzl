@@ -3,7 +3,7 @@
 def more_seeds(name, test, environment = [], args = [], size = "large", **kwargs):
     """In the gate, the program of `test` once more, with "NAME=VALUE" in its environment and with `args`.
 
-    It is not compiled a second time, and reports the same cases.
+    It is not compiled a second time, and reports the same cases. The gate shifts the seeds by a random offset.
     """
     native.sh_test(
         name = name,

@@ -3,7 +3,7 @@
 load("@rules_cc//cc:defs.bzl", "cc_test")
 
 def mutant_test(name, srcs, mutate, deps, bugs = None, **kwargs):
-    """A test of the gate, compiled with TROUPE_MUTANTS, and linked with :with_mutants of the packages `mutate`.
+    """A test of ./run long mutants, compiled with TROUPE_MUTANTS, and linked with :with_mutants of the packages `mutate`.
 
     `bugs` has the first and the last of a range of mutants, each of which must fail a case. Without it, the cases
     plant their own.

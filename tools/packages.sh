@@ -32,13 +32,15 @@ for_test+=(uwsgi-core uwsgi-plugin-python3)
 for_lint=(clang-tidy-22 clang-format-14 git python3-venv shellcheck)
 # A browser, Prometheus and etcd, which test the programs from outside: 220 MB, so only ./run gate installs them.
 for_looks=(chromium chromium-driver python3-selenium prometheus etcd-server etcd-client)
-# The gate's fuzzing engine, the compiler for h2spec and Porcupine unless Go is there already, and network partitions.
-for_fuzz=(libfuzzer-14-dev)
+# Clang's ASan, UBSan and libFuzzer, and the symbolizer for their reports.
+for_sanitizers=(libclang-rt-22-dev llvm-22)
+# The compiler for h2spec and Porcupine, unless Go is there already.
 for_go=()
 command -v go >/dev/null || for_go=(golang-go)
 for_sdks=(python3-venv chromium chromium-driver python3-selenium libnss3-tools)
-# PostgreSQL for Patroni, Java for jetcd, and etcd 3.4 for its snapshots.
-for_etcd=(default-jdk-headless etcd-client etcd-server maven postgresql python3-venv)
+# etcd 3.4, for its snapshots. Its clients need Java for jetcd, and PostgreSQL for Patroni.
+for_etcd=(etcd-client etcd-server)
+for_etcd_clients=(default-jdk-headless maven postgresql python3-venv)
 for_cmake=(cmake git make)
 for_partitions=(iproute2)
 for_debs=(dpkg-dev libstdc++-12-pic patchelf python3)
@@ -81,12 +83,13 @@ available_packages() {
 
 # Prints the packages "$@", with those of LLVM in the newest version that is installed or that apt can install.
 with_newest_llvm() {
-  local name version
+  local name version other
   for name in "$@"; do
-    if among "${name%-*}" clang lld clang-tidy && among "${name##*-}" "${llvm_versions[@]}"; then
+    if [[ $name =~ ^(clang|lld|clang-tidy|libclang-rt|llvm)-([0-9]+)(-dev)?$ ]] && among "${BASH_REMATCH[2]}" "${llvm_versions[@]}"; then
       for version in "${llvm_versions[@]}"; do
-        if [[ -z $(missing_packages "${name%-*}-$version") || -n $(available_packages "${name%-*}-$version") ]]; then
-          name=${name%-*}-$version
+        other=${name/[0-9][0-9]/$version}
+        if [[ -z $(missing_packages "$other") || -n $(available_packages "$other") ]]; then
+          name=$other
           break
         fi
       done

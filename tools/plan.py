@@ -15,7 +15,7 @@ from steps import Step
 FLAGS = {
     "test": "--all --slow --no-skips",
     "lint": "--all --no-skips",
-    "gate": "--all --fresh --no-skips --quick --only=STEP --since=COMMIT --minutes=N",
+    "gate": "--no-skips --quick --only=STEP",
 }
 
 
@@ -54,11 +54,12 @@ def parse_flags(command: str, arguments: list[str], synopsis: str) -> dict[str, 
 
 
 def only_named(table: list[Step], flags: dict[str, str]) -> Plan:
-    names = [step.name for step in table if not step.essential]
-    chosen = flags["only"].split(",") if "only" in flags else names
+    """--only may name a step of the gate, or one of its parts."""
+    names = dict.fromkeys(name for step in table if not step.essential for name in (step.part_of, step.name) if name)
+    chosen = flags["only"].split(",") if "only" in flags else list(names)
     for name in chosen:
         require(name, names, f"--only={name}: no such step")
-    return Plan([step for step in table if step.essential or step.name in chosen], flags)
+    return Plan([step for step in table if step.essential or step.name in chosen or step.part_of in chosen], flags)
 
 
 def plan_test(selection: str, flags: dict[str, str]) -> Plan:

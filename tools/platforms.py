@@ -7,10 +7,10 @@ import re
 import shlex
 from pathlib import Path
 
-from actions import RUN_PROGRESS, deploy_tool
+from actions import deploy_tool
 from bazel_tests import ORDINARY, Tests, build, process_tests
 from checkout import git, write_tree
-from job import Job, UsageError, log_of
+from job import RUN_PROGRESS, Job, UsageError, log_of
 
 ARM64_TESTS = ("//actor/... //tests/actor/... //cluster/swim/... //kvstore/raft/... //kvstore/storage/... "
                "//tests/raft/...")
@@ -110,9 +110,7 @@ def on_debian13(job: Job, command: str) -> None:
     name, enter = f"debian13.{job.name}", ("tools/in_root.sh", str(ROOT_LINK.resolve()), CLONE)
     again = f"./run long debian13 --only={job.name}\n  for a shell there: {shlex.join(enter)} bash"
     with job.line(summary=f"on Debian 13; the log is .troupe/{name}.log"):
-        if job.check(name, *enter, "sh", "-c", command, progress=RUN_PROGRESS, again=again):
-            for passed, skipped in re.findall(r"(?m)^(\d+) passed, 0 failed(?:, (\d+) skipped)?$", log_of(name)):
-                job.passed, job.skipped, job.complete = int(passed), int(skipped or 0), not skipped
+        job.check_nested_run(name, *enter, "sh", "-c", command, again=again)
 
 
 def debian13_data(job: Job) -> None:

@@ -26,7 +26,6 @@ class Target:
         self.skipped = []  # (case, the reason)
         self.runs = []  # (start, duration) of each shard, in seconds
         self.exclusive = False
-        self.cached = False
 
 
 def path_of(uri):
@@ -97,7 +96,6 @@ def read_events(path):
     targets = {}
     for (label, _, _), (files, result) in sorted(results.items()):
         target = targets.setdefault(label, Target(label))
-        target.cached = result.get("cachedLocally") or result.get("executionInfo", {}).get("cachedRemotely")
         target.exclusive = label in exclusive
         start, duration = result.get("testAttemptStartMillisEpoch", 0), result.get("testAttemptDurationMillis", 0)
         target.runs.append((int(start) / 1000, int(duration) / 1000))
@@ -109,13 +107,22 @@ def print_failure(command, label, case, lines):
     print("FAILED  %s%s" % (label, "  " + case if case else ""))
     for line in lines:
         print("    " + line)
-    again = " --test_filter='%s'" % case if case else ""
-    # A test of many seeds or rounds names the seed that failed.
-    for flag, pattern in (("--test_env=", r"\bTROUPE_SEED=\d+"), ("--test_arg=", r"(?<=--test_arg=)--seed=\d+")):
-        seed = re.search(pattern, "\n".join(lines))
-        if seed:
-            again += " " + flag + seed.group()
-    print("  run it again: %s %s%s --test_output=all" % (command, label, again))
+    print("  run it again: " + command_to_repeat(command, label, case, "\n".join(lines)))
+
+
+def command_to_repeat(command: str, label: str, case: str | None, log: str) -> str:
+    """A test of many seeds or rounds names the seed that failed, and then the command runs only that one."""
+    # tools/test_seeds.h names a target that does not set its own seeds.
+    if replay := re.search(r"again: ((?:TROUPE_\w+=\d+ )+)bazel (run --config=\w+ //[\w/]+:\w+)", log):
+        only = f" -- --gtest_filter='{case}'" if case and "/" not in case else ""
+        return f"{replay[1]}{command.partition(' test ')[0]} {replay[2]}{only}"
+    again = f" --test_filter='{case}'" if case else ""
+    if seed := re.search(r"\bTROUPE_SEED=\d+", log):
+        command = re.sub(r" --test_env=TROUPE_SEED(S|_OFFSET)=\d+", "", command)
+        again += f" --test_env={seed[0]}"
+    if seed := re.search(r"--test_arg=--seed=\d+", log):
+        again += f" {seed[0]}"
+    return f"{command} {label}{again} --test_output=all"
 
 
 def print_times(events: pathlib.Path) -> None:
@@ -170,6 +177,4 @@ def report(
         parts.append(part + (" (%d failed)" % failed[folder] if failed[folder] else ""))
     if skipped:
         parts.append("skipped %d" % skipped)
-    if cached := sum(len(target.passed) for target in targets.values() if target.cached):
-        parts.append("(%d from an earlier run)" % cached)
     return sum(passed.values()), sum(failed.values()), skipped, "  ".join(parts) or "no tests"

@@ -176,8 +176,8 @@ expect 'lint installs its tools' says dpkg.calls 'clang-tidy-22'
 expect 'lint fails without its linters' test "$status/$(tail -n 1 out)" = '1/0 passed, 1 failed'
 
 stand_in bin/go <<<'echo "no proxy" >&2; exit 1'
-call ./run gate --only=h2spec </dev/null
-expect 'the gate fails if h2spec cannot be built' test "$status/$(tail -n 1 out)" = '1/0 passed, 1 failed'
+call ./run long h2spec </dev/null
+expect 'the check fails if h2spec cannot be built' test "$status/$(tail -n 1 out | cut -d, -f1,2)" = '1/0 passed, 1 failed'
 stand_in bin/gofmt <<<'echo main.go'
 call ./run gate --only=porcupine </dev/null
 expect 'the gate fails if the history checker is not formatted' test "$status/$(grep -c 'gofmt -w' out)" = 1/1
@@ -193,8 +193,8 @@ echo "$*" >>"$FOR_NODES/../go.calls"
 : >"$4"
 chmod +x "$4"
 GO
-for _ in 1 2; do call ./run gate --only=h2spec </dev/null; done
-expect 'h2spec is built once' test "$status/$(grep -c '' go.calls)" = 0/1
+for _ in 1 2; do call ./run long h2spec </dev/null; done
+expect 'h2spec is built once' test "$(grep -c '' go.calls)" = 1
 expect 'h2spec is in the cache directory' says bazel.calls "--test_env=H2SPEC=$XDG_CACHE_HOME/troupe/h2spec/h2spec-"
 call ./run gate --only=porcupine </dev/null
 expect 'the history checker reaches its test' grep -q -- '=PORCUPINE=.*/check-history-.*:porcupine_test$' bazel.calls

@@ -1,13 +1,14 @@
 """Runs steps of steps.py, and prints their times and counts. ./run starts it: runner.py yes|no VERB ARGUMENT..."""
 
 import concurrent.futures
+import itertools
 import signal
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
-from gate import Gate
 from job import Job, UsageError, interrupted, say, span, stop_if_interrupted
 from plan import Plan, make_plan
 from report import print_times
@@ -23,10 +24,19 @@ def prepare(plan: Plan, assume_yes: str) -> list[str]:
     return done.stdout.splitlines()
 
 
+def rows_of_times(plan: Plan, jobs: list[Job]) -> Iterator[tuple[str, str, float]]:
+    """A row for each progress line. A step of the gate gets a row with its sum, and its lines are indented below."""
+    for name, group in itertools.groupby(zip(plan.steps, jobs, strict=False), key=lambda pair: pair[0].part_of):
+        parts = [job for _, job in group]
+        rows = [row for job in parts for row in job.times]
+        if name:
+            yield name, "FAILED" if any(job.failed for job in parts) else "ok", sum(took for _, _, took in rows)
+        yield from ((f"  {line}" if name else line, verdict, took) for line, verdict, took in rows)
+
+
 def run(assume_yes: str, verb: str, *arguments: str) -> int:
     started = time.monotonic()
     plan = make_plan(verb, list(arguments))
-    gate = Gate(plan.steps, plan.flags)
     cache, build_cache, packages = prepare(plan, assume_yes)
     times = [("packages", "ok", time.monotonic() - started)]
     jobs, beside = [], []
@@ -37,8 +47,6 @@ def run(assume_yes: str, verb: str, *arguments: str) -> int:
             jobs.append(job)
             if step.background:
                 beside.append(pool.submit(step.run, job))
-            elif step.minutes:
-                gate.run(step, job)
             else:
                 step.run(job)
             stop_if_interrupted()
@@ -60,8 +68,8 @@ def run(assume_yes: str, verb: str, *arguments: str) -> int:
             print_times(Path(".troupe/tests.events.json"))
         if plan.note:
             print(f"\n{plan.note}")
-        times += [*(row for job in jobs for row in job.times), ("total", "", took)]
-        print("", *(f"{name:18} {verdict:6} {span(seconds):>12}" for name, verdict, seconds in times), counts, sep="\n")
+        times += [*rows_of_times(plan, jobs), ("total", "", took)]
+        print("", *(f"{name:22} {verdict:6} {span(seconds):>12}" for name, verdict, seconds in times), counts, sep="\n")
     return 1 if failed else 0
 
 

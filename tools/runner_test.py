@@ -5,7 +5,6 @@ run_test.sh tests what needs real processes."""
 
 import contextlib
 import io
-import itertools
 import json
 import os
 import re
@@ -18,15 +17,12 @@ from pathlib import Path
 from unittest import mock
 
 import bazel_tests
-import gate
 import job
 import runner
-import sdks
 import steps
 from checkout import git
 
 ROOT = Path(__file__).resolve().parents[1]
-GATE = {step.name for step in steps.GATE}
 SKIPPED = '<testcase classname="Disk" name="full"><skipped message="it needs a tmpfs"/></testcase>'
 real_start = job.start
 
@@ -45,7 +41,6 @@ class RunnerCase(unittest.TestCase):
         self.patch("tempfile.tempdir", f"{self.home}/.troupe")
         self.patch("job.start", self.start)
         self.patch("runner.prepare", lambda *_: ["/cache", ".troupe", "g++ librocksdb-dev"])
-        self.patch("bazel_tests.query", lambda expression: ["//:WORKSPACE"])
         self.patch("shutil.which", lambda name: name)
         self.addCleanup(job.interrupted.clear)
         # By a part of the command line: (exit code, output), or a function of the command. The last match counts.
@@ -113,11 +108,10 @@ class UsageTest(RunnerCase):
             "lint --al": "--al: no such flag of ./run lint; nearest: --all",
             "gate --only": "--only: its value is missing",
             "gate --only=": "its value is missing",
-            "gate --all=no": "takes no value",
+            "gate --quick=no": "takes no value",
             "gate --only=lanes,asn": "error: --only=asn: no such step; nearest: asan",
-            "gate --minutes=soon": "not a whole number",
-            "gate --since=nowhere": "no such commit",
-            "gate --quick --all": "takes no other flag",
+            "long crash --minutes=soon": "not a whole number",
+            "gate --quick --only=ci": "takes no other flag",
             "long": "three at once; --rounds=100 or --minutes=N\n",
             "long seed": "seed: no such slice; nearest: seeds",
             "long sim --rounds=3": "--rounds: no flag of ./run long sim, which has: --seeds=10000",
@@ -145,7 +139,7 @@ class TestAndLintTest(RunnerCase):
         self.call("test --all", 1, "run it again: tests/layering_test.sh", r"\d+ passed, 1 failed")
         self.assert_called("run_bazel.sh build --config=quick .* -- //... -//bench/...$")
         self.assert_called("run_bazel.sh test --config=quick .* -- //... -//bench/...$")
-        self.assert_called("console_test|--cache_test_results", 0)
+        self.assert_called("console_test", 0)
         self.assert_called("thread_safety.sh")
 
     def test_the_two_tiers_add_up_to_all_tests(self):
@@ -218,17 +212,16 @@ class LongTest(RunnerCase):
     def test_a_slice_gets_its_flags(self):
         for arguments, command in {
             "sim --seeds=7": "--test_tag_filters=long-sim .*--test_env=TROUPE_SEEDS=7 -- //...$",
-            "seeds": "--config=opt .*TROUPE_SEEDS=200000 ",
+            "seeds": r"--config=opt --test_env=TROUPE_SEED_OFFSET=\d+ .*TROUPE_SEEDS=200000 ",
             "crash": "--test_arg=--rounds=100 --test_arg=--minutes=0 ",
             "crash --minutes=2": "--test_arg=--rounds=1 --test_arg=--minutes=2 ",
             "soak": "--seconds=3600 ",
-            "raft --seeds=10": "check-raft --schedules=10 --first=1 --threads=",
+            "raft --seeds=10": r"check-raft --schedules=10 --first=\d{4,} --threads=",
             "catchup": "troupe-bench kv --nodes=3 --down=600$",
             "image": "^tools/image_test.sh /cache$",
         }.items():
             self.call(f"long {arguments}", ends=r"1 passed, 0 failed, after \d+ s")
             self.assert_called(command)
-            self.assert_called("--cache_test_results", 0)
 
     def test_each_slice_has_defaults(self):
         for name in {step.name for step in steps.LONG} - {"debian13", "arm64", "container"}:
@@ -263,10 +256,9 @@ class LongTest(RunnerCase):
         self.assert_called(f"=OTHER_BUILD={self.home}/.troupe/debian13 ")
         self.assertTrue(Path(root, "root/troupe/uncommitted").exists())
         self.replies["./run test"] = (0, "7 passed, 0 failed")
-        self.call("long debian13")
+        self.call("long debian13 --only=test", ends="7 passed, 0 failed, after .*")
         self.assertEqual(self.calls[1:],
                          [f"tools/in_root.sh {root} /root/troupe sh -c ./run test --all --yes --no-skips"])
-        self.call("long debian13 --only=test", ends="7 passed, 0 failed, after .*")
 
     def test_two_checks_do_not_share_the_debian13_root(self):
         self.commit("a")
@@ -283,31 +275,23 @@ class GateStepsTest(RunnerCase):
         self.call("long fuzz --minutes=3")
         self.assert_called(" -max_total_time=90 ", 2)
         self.replies["fuzz one"] = (1, "heap-buffer-overflow; Test unit written to crash-1")
-        self.call("gate --only=fuzz", 1, "again: bazel-fuzz-bin/tests/fuzz/fuzz one crash-1", "1 passed, 1 failed")
+        self.call("gate --only=fuzz", 1, "again: bazel-asan-bin/tests/fuzz/fuzz one crash-1", "1 passed, 1 failed")
 
     def test_each_sdk_runs_its_drivers_and_releases(self):
         self.replies |= {
             "install_sdk.sh /cache/sdks go": (3, "it needs Go"),
             "install_sdk.sh /cache/sdks typescript": lambda command: write(f"{command[-1]}/driver-browser"),
             "install_sdk.sh /cache/sdks dart": lambda c: write(f"{c[-1]}/driver.json", '{"lacks": ["txn", "locks"]}'),
-            "install_released_sdk.sh": lambda command: (0, "/".join(command[-2:])),
+            "install_released_sdk.sh": lambda command: (0, f"old-{command[-1]}"),
         }
         self.call("gate --only=sdks", 1, "does not offer them: txn locks", ".* 1 failed, 1 skipped")
         self.assertRegex(self.output, "(?s)go-sdk +FAILED not tested: it needs Go.*workers +skip not tested: it needs")
-        self.assert_called(f"=SDK_DIRECTORY={tempfile.tempdir}/.*:sdk_conformance_test", 4)
-        for part in ("=SDK_DRIVER=driver-browser ", f"=RELEASED_SDK=dart/{sdks.RELEASES[-1]} ",
-                     f"=ROOM_BUNDLE={tempfile.tempdir}/.*/troupe.js .*:room_test"):
-            self.assert_called(part)
-        self.assert_called("=RELEASED_SDK=dart/")
-        self.assert_called(f"=SDK_DIRECTORY=dart/{sdks.RELEASES[-1]}/installed .*--test_filter=UndoneTurn")
-
-    def test_the_older_releases_are_a_long_check(self):
-        self.replies["install_released_sdk.sh"] = lambda command: (0, "/".join(command[-2:]))
-        self.call("long sdks")
-        for release in sdks.RELEASES:
-            self.assert_called(rf"=RELEASED_SDK=\w+/{release} ", 0 if release == sdks.RELEASES[-1] else 4)
-        self.replies["sdks dart 0.3"] = (3, "it needs Dart")
-        self.call("long sdks", 1, "it needs Dart")
+        self.assert_called(f"=SDK_DIRECTORY={tempfile.tempdir}/.*:installed_sdk_test", 4)
+        self.assert_called("=SDK_DRIVER=driver-browser .*--test_filter=.*Connection")
+        self.assert_called("=SDK_DRIVER=driver .*--test_filter", 0)
+        self.assert_called(f"=ROOM_BUNDLE={tempfile.tempdir}/.*/troupe.js .*:room_test")
+        self.assert_called("=RELEASED_SDK=old-dart ")
+        self.assert_called("=SDK_DIRECTORY=old-dart/installed .*--test_filter=UndoneTurn")
 
     def test_ci_checks_an_sdk_if_it_or_a_proto_has_changed(self):
         def checked():
@@ -318,7 +302,7 @@ class GateStepsTest(RunnerCase):
         for path, languages in {
             "proto/troupe/kv/v1/kv.proto": every,
             "clients/go/kv.go": ["go"],
-            "tests/compat/mocks/release.ts": ["typescript"],
+            "clients/examples/orders/typescript/main.ts": ["typescript"],
             "proto/BUILD.bazel": [],
         }.items():
             self.commit(path)
@@ -356,137 +340,59 @@ class GateStepsTest(RunnerCase):
             self.call(f"long image{flag}")
             self.assertIn(f"tools/image_test.sh /cache{flag}", self.calls)
 
-    def test_the_pages_that_unsandboxed_tests_open_are_declared(self):
-        reads = {step.name: step.reads.split() for step in steps.GATE}
-        for file in (*ROOT.glob("tests/process/*/*.py"), *ROOT.glob("deploy/packaging/*.py")):
-            for page in re.findall(r'CHECKOUT / "([^"]+\.md)"', file.read_text()):
-                self.assertIn(page, reads["deploy" if "deploy" in str(file.relative_to(ROOT)) else "guides"], file)
-
 
 class GateTest(RunnerCase):
-    def use_steps(self, *names):
-        self.patch("steps.GATE", [step for step in steps.GATE if step.name in names])
+    def test_it_has_seven_steps_goes_on_after_a_failure_and_runs_all_again(self):
+        self.replies |= {".ci/run": (1, "a test failed"), "fuzz/fuzz": (0, "one")}
+        for _ in range(2):
+            self.call("gate", 1, "run it again: .ci/run")
+            self.assertEqual(re.findall(r"(?m)^(\w+) +(ok|FAILED) +\d+ s$", self.output), [
+                ("packages", "ok"), ("ci", "FAILED"), ("build", "ok"), ("seeds", "ok"), ("processes", "ok"),
+                ("sdks", "ok"), ("neighbours", "ok"), ("sanitizers", "ok")])
 
-    def ran(self, flags="--all", status=0):
-        self.call(f"gate {flags}", status)
-        others = re.findall(r"\] (\w+) +(?:ok +\d+ passed earlier|skip nothing|skip at the pace)", self.output)
-        return {step.name for step in steps.GATE} - set(others)
+    def test_the_counts_of_ci_are_added_up(self):
+        self.replies[".ci/run"] = (0, "5 passed, 0 failed\n2 passed, 0 failed, 1 skipped")
+        self.call("gate --only=ci", ends="7 passed, 0 failed, 1 skipped")
 
-    def test_without_history_everything_runs(self):
-        self.assertEqual(self.ran(""), GATE)
-        self.assertIn("there is no earlier commit to compare with", self.output)
-        self.assertRegex(self.output, r"\[(\d+)/\1\] coverage  ok")
+    def test_a_step_or_a_part_runs_alone(self):
+        self.call("gate --only=lanes,neighbours")
+        self.assert_called("--config=tsan")
+        self.assert_called("install_released_programs.sh .troupe$")
+        self.assert_called("=OLD_PROGRAMS=/output ", 2)
+        self.assert_called(":console_test")
+        self.assert_called("--config=asan|.ci/run", 0)
 
-    def test_the_steps_for_the_actor_runtime_run_if_it_differs_from_the_base(self):
-        self.use_steps(*(both := {"tsan", "coverage"}))
-        for path in ("actor/a.h", "apps/a.cc", "apps/b.cc"):
-            self.commit(path)
-        self.assertEqual(self.ran(""), set())
-        self.assertIn(f"{git('rev-parse', 'HEAD~1')[:10]}, the commit before this one; --all runs it", self.output)
-        self.assertEqual(self.ran("--all"), both)
-        self.assertEqual(self.ran("--fresh --since=HEAD~2"), set())
-        self.assertIn(f"{git('rev-parse', 'HEAD~2')[:10]}, named by --since", self.output)
-        write("actor/new.h")
-        self.assertEqual(self.ran(""), both)
-        os.remove("actor/new.h")
-        write("actor/a.h", "//")
-        self.assertEqual(self.ran(""), both)
-        self.commit("actor/a.h", "//")
-        self.commit("apps/c.cc")
-        self.assertEqual(self.ran(""), set())
-        git("update-ref", "refs/remotes/origin/main", "HEAD~2")
-        self.assertEqual(self.ran(""), both)
+    def test_the_process_tests_are_built_before_they_run(self):
+        self.call("gate --only=nodes")
+        self.assertEqual([call.split()[1] for call in self.calls], ["build", "--file-system", "test"])
 
-    def test_only_the_named_steps_run_changed_or_not(self):
+    def test_only_a_search_begins_at_a_random_seed(self):
+        for offset in (7, 8):
+            self.patch("random.randrange", lambda *_, offset=offset: offset)
+            self.call("gate --only=seeds", says=f"the seeds begin at {offset}001")
+            self.assert_called(f"--config=opt --test_env=TROUPE_SEED_OFFSET={offset}000 ")
+        for arguments in ("test --all", "gate --quick", "gate --only=asan"):
+            self.call(arguments)
+            self.assert_called("TROUPE_SEED", 0)
+
+    def test_a_failing_seed_comes_with_its_commit_and_its_command(self):
         self.commit("a")
-        self.call("gate --only=coverage,lanes --since=HEAD")
-        self.assertEqual(re.findall(r"(\S+ \w+) +ok .*\(", self.output), ["[2/3] lanes", "[3/3] coverage"])
-        self.assert_called("run_bazel.sh")
-
-    def test_what_would_end_too_late_is_left_out(self):
-        self.patch("gate.time", mock.Mock(monotonic=itertools.chain([0], itertools.repeat(3600)).__next__))
-        self.assertEqual(self.ran("--all --minutes=70"), {"lint"})
-
-    def test_it_resumes(self):
-        self.use_steps(*(every := {"lanes", "asan", "coverage"}))
-        self.commit("a.cc")
-        write("b.cc")
-        with mock.patch.dict(self.replies, {"coverage.py": (1, "")}):
-            self.assertEqual(self.ran(status=1), every)
-        self.commit("b.cc")
-        self.assertEqual(self.ran(), {"coverage"})
-        self.assert_called("run_bazel.sh", 0)
-        self.call("gate --all", ends="3 passed, 0 failed")
-        self.assertEqual(self.ran("--all --fresh"), every)
-        # A failure, a run without a case and an interruption each cancel an earlier pass.
-        with mock.patch.dict(self.replies, {"coverage.py": (1, "")}), mock.patch.object(self, "cases", ""):
-            self.call("gate --only=asan,coverage", 1)
-        self.assertEqual(self.ran(), {"asan", "coverage"})
-        with mock.patch.dict(self.replies, {"run_bazel.sh": lambda _: job.interrupted.set()}):
-            self.call("gate --only=lanes,asan", 130)
-        job.interrupted.clear()
-        self.assertEqual(self.ran(), {"lanes"})
-
-    def test_a_skip_or_an_edit_meanwhile_prevents_the_record(self):
-        self.use_steps("asan", "gcc", "deploy", "coverage")
-        self.commit("a.cc")
-        self.cases += SKIPPED
-        self.replies |= {"deploy_tools.sh /cache/deploy glibc": (3, "no"), "coverage.py": lambda _: write("a.cc", "//")}
-        self.ran()
-        write("a.cc")
-        self.cases = "<testcase/>"
-        self.assertEqual(self.ran(), {"gcc", "deploy", "coverage"})
-        write("a.cc")
-        self.assertEqual(self.ran(), {"deploy", "coverage"})
-
-    def test_only_an_unfinished_step_reuses_test_results(self):
-        def attempt(flags):
-            self.call(f"gate {flags}")
-            return re.search(r"--cache_test_results=auto --test_env=GATE_ATTEMPT=(\d+)", self.calls[0])[1]
-
-        self.use_steps("asan")
-        self.commit("a.cc")
-        self.cases = ""
-        self.assertEqual(attempt("--only=asan"), attempt("--all"))
-        self.assertNotEqual(attempt("--all"), attempt("--fresh"))
-        self.assertNotEqual(attempt("--all"), last := attempt("--only=asan"))
-        write("b.cc")
-        self.assertNotEqual(attempt("--all"), last)
-        self.cases, self.result = "<testcase/>", {"cachedLocally": True}
-        self.call("gate", says="] asan      ok   a 1  (1 from an earlier run)")
-
-    def test_a_change_concerns_the_steps_that_read_the_file(self):
-        def inputs():
-            with mock.patch("gate.write_tree", return_value=gate.write_tree()):
-                return {(step.name, gate.inputs_id(step)) for step in steps.GATE}
-
-        sources = ["//:README.md", "//tests/process:protocols/h2spec_test.py"]
-        self.patch("bazel_tests.query", lambda expression: sources if "h2spec" in expression else ["//:WORKSPACE"])
-        self.commit("a.cc")
-        before = inputs()
-        for path, readers in {
-            "docs/guides/keys.md": {"commands"},
-            "docs/operating/deployment.md": {"commands", "deploy"},
-            "clients/go/README.md": {"commands", "sdks"},
-            "README.md": {"commands", "h2spec"},
-            "tests/process/protocols/h2spec_test.py": {"commands", "lint", "h2spec"},
-            "tests/process/protocols/imported_test.py": {"commands", "lint", "h2spec"},
-            "tests/process/BUILD.bazel": GATE,
-            "a.cc": GATE,
+        self.patch("random.randrange", lambda *_: 7)
+        self.cases = '<testcase classname="Bank" name="Sum"><failure/></testcase>'
+        self.result = {"testActionOutput": [{"name": name, "uri": f".troupe/{name}"}
+                                            for name in ("test.xml", "test.log")]}
+        bazel, case = bazel_tests.BAZEL, "//a:b --test_filter='Bank.Sum'"
+        for log, again in {
+            "again: TROUPE_SEED=7005 bazel run --config=opt //a:bank_test":
+                f"TROUPE_SEED=7005 {bazel} run --config=opt //a:bank_test -- --gtest_filter='Bank.Sum'",
+            "seed 7005 of 7010 failed; again: TROUPE_SEED=7005":
+                f"{bazel} test --config=opt {case} --test_env=TROUPE_SEED=7005 ",
+            "crashed in the simulation of seed 7005":
+                f"{bazel} test --config=opt --test_env=TROUPE_SEED_OFFSET=7000 --test_env=TROUPE_SEEDS=10 {case} ",
         }.items():
-            write(path, "from imported_test import helper")
-            after = inputs()
-            self.assertEqual({name for name, _ in after - before}, readers, path)
-            before = after
-
-    def test_if_bazel_cannot_list_the_sources_every_file_counts(self):
-        self.use_steps("asan")
-        self.commit("a.cc")
-        self.ran()
-        write("docs/a.md")
-        self.assertEqual(self.ran(), set())
-        self.patch("bazel_tests.query", lambda expression: None)
-        self.assertEqual(self.ran(), {"asan"})
+            write(".troupe/test.log", log)
+            self.call("long sim --seeds=10", 1, f"{log}\n  run it again: {again}")
+            self.assertIn(f"only at commit {git('rev-parse', 'HEAD')[:10]},", self.output)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The steps of steps.py that check the SDKs: in CI, in the gate, and for older releases in ./run long sdks."""
+"""The steps of steps.py that check the SDKs, in CI and in the gate."""
 
 import contextlib
 import json
@@ -13,7 +13,6 @@ from checkout import base_commit, changed_since
 from job import Job
 
 LANGUAGES = ("python", "typescript", "go", "dart")
-RELEASES = ("0.3", "0.4", "0.5", "0.6")
 # What the check of each SDK reads outside its own folder, as Git's patterns. Python's tests are in ./run test --all.
 CHECKED_IN_CI = {
     "go": ["bench/messaging"],
@@ -21,9 +20,9 @@ CHECKED_IN_CI = {
     "dart": ["clients/typescript/install_launcher.sh"],
 }
 SHARED_INPUTS = ["proto/*.proto", "third_party/*.proto", "clients/conformance/*.json", "tools/install_sdk.sh"]
-CONNECTION_SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test",
+CONNECTION_SCENARIOS = Tests("opt", "//tests/process:installed_sdk_test",
                              flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
-DELIVERY_SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test", flags=("--test_filter=UndoneTurn*",))
+DELIVERY_SCENARIOS = Tests("opt", "//tests/process:installed_sdk_test", flags=("--test_filter=UndoneTurn*",))
 
 
 @contextlib.contextmanager
@@ -56,8 +55,8 @@ def check_if_changed(job: Job) -> None:
             check(job, job.name, directory, "bazel-quick-bin", required=False)
 
 
-def test_current(job: Job) -> None:
-    """Checks each SDK, and runs the scenarios with it and with its latest release."""
+def test_all(job: Job) -> None:
+    """Checks each SDK, and runs the scenarios with it and with that of the previous release."""
     if not build(job, "opt", "//apps:troupe-node"):
         return
     with scratch_directory(job) as root:
@@ -66,9 +65,9 @@ def test_current(job: Job) -> None:
             if check(job, language, root / language, "bazel-bin", required=True):
                 installed.add(language)
                 run_scenarios(job, language, root / language)
-                test_release(job, language, RELEASES[-1])
+                test_release(job, language)
         if installed >= {"python", "typescript", "go"}:
-            workers = process_tests("orders", "jobs", "sdk_workers", "workflow_faults", "workflow_run_formats")
+            workers = process_tests("orders", "jobs", "sdk_workers", "workflow_faults", "workflow_run_formats_sdks")
             workers(job, "workers", SDK_ROOT=str(root))
         else:
             with job.line("workers"):
@@ -76,31 +75,24 @@ def test_current(job: Job) -> None:
 
 
 def run_scenarios(job: Job, language: str, directory: Path) -> None:
-    for kind in ("", "-sync", "-browser"):
+    """Runs all scenarios with the main driver. Further drivers differ from that mostly in how they connect."""
+    for kind in ("", "-sync", "-browser", "-portable"):
         driver, profile = directory / f"driver{kind}", directory / f"driver{kind}.json"
         if not kind or driver.exists():
-            process_tests("sdk_conformance")(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name,
-                                             SDK_ROOT=str(directory.parent))
+            scenarios = CONNECTION_SCENARIOS if kind else process_tests("installed_sdk")
+            scenarios(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name,
+                      SDK_ROOT=str(directory.parent))
         if profile.exists() and (lacks := json.loads(profile.read_text()).get("lacks")):
             print("  not tested, because this SDK does not offer them:", *lacks)
-    if (directory / "driver-portable").exists():
-        CONNECTION_SCENARIOS(job, f"{language}-portable", SDK_DIRECTORY=str(directory), SDK_DRIVER="driver-portable")
     if language == "typescript":
         process_tests("room")(job, "room", ROOM_BUNDLE=f"{directory}/site/troupe.js")
 
 
-def test_release(job: Job, language: str, release: str, required: bool = False) -> None:
-    command = ("tools/install_released_sdk.sh", f"{job.cache}/sdks", language, release)
-    if path := job.install(f"{language}-{release}-sdk", *command, required=required):
-        process_tests("released_sdk")(job, f"{language}-{release}", RELEASED_SDK=path)
-        if release == RELEASES[-1]:
-            # A released SDK cannot be corrected, so the node must choose errors that it does not misread.
-            DELIVERY_SCENARIOS(job, f"{language}-{release}-delivery", SDK_DIRECTORY=f"{path}/installed")
-        if (language, release) == ("python", RELEASES[-1]):
+def test_release(job: Job, language: str) -> None:
+    name = f"{language}-old"
+    if path := job.install(f"{name}-sdk", "tools/install_released_sdk.sh", f"{job.cache}/sdks", language):
+        process_tests("released_sdk")(job, name, RELEASED_SDK=path)
+        # A released SDK cannot be corrected, so the node must choose errors that it does not misread.
+        DELIVERY_SCENARIOS(job, f"{name}-delivery", SDK_DIRECTORY=f"{path}/installed")
+        if language == "python":
             process_tests("released_growth")(job, "growth", RELEASED_SDK=path)
-
-
-def test_older_releases(job: Job) -> None:
-    for release in RELEASES[:-1]:
-        for language in LANGUAGES:
-            test_release(job, language, release, required=True)

@@ -11,7 +11,7 @@ import other_systems
 import platforms
 import sdks
 from actions import checks, with_go_program
-from bazel_tests import ORDINARY, Tests, build_tests, process_tests
+from bazel_tests import ORDINARY, SIMULATIONS, Tests, build_tests, process_tests
 from job import Job
 
 
@@ -22,13 +22,7 @@ class Step:
     packages: str = "test"  # the groups for_NAME of packages.sh that it needs besides for_build
     background: bool = False  # it runs beside the later steps, so it must not call Bazel
     essential: bool = False  # the later steps run only if it succeeds
-
-    # For gate.py. A pass holds until an input changes. Every file is an input, except for docs and test files: those
-    # count if Bazel lists them for `run` or `tests`, or if they match `reads`.
-    minutes: int = 0  # its usual time on two cores; without one, it always runs
-    tests: Tests | None = None  # the tests that `run` starts, if it is a function
-    reads: str = ""  # patterns of what its scripts and unsandboxed tests read from the checkout
-    only_if_changed: str = ""  # it is left out unless these paths differ from the base commit
+    part_of: str = ""  # the step of the gate that it belongs to
 
     # For ./run long.
     about: str = ""
@@ -53,10 +47,11 @@ CHECKS = Step("checks", packages="test quick", background=True, run=checks("laye
     "locks": "tools/thread_safety.sh",
 }, needs={"locks": llvm.newest("clang++")}))
 
-REFERENCE = Step("reference", checks("the reference pages; each library links alone", {
+REFERENCE = Step("reference", checks("the reference pages; each library links alone; each test runs once", {
     "reference": "tests/reference_docs_test.py",
     "tables": "tools/reference_tables.py --check",
     "linking": "tools/links.py",
+    "schedule": "tools/schedule_test.py",
 }))
 
 
@@ -83,7 +78,7 @@ DOCS = [
     Step("typescript", actions.typescript_reference, "docs"),
 ]
 
-# CI's slice of the gate.
+# What .ci/run adds to the tests and the linters.
 QUICK_GATE = [
     # The actor runtime's lock-free code, which compiles without protobuf or RocksDB.
     Step("tsan", Tests("tsan", (
@@ -92,64 +87,51 @@ QUICK_GATE = [
     *(Step(language, sdks.check_if_changed, "test quick") for language in sdks.CHECKED_IN_CI),
 ]
 
-ACTOR_RUNTIME = "actor tests/actor third_party tools .bazelrc WORKSPACE"
-# Tests that read docs are kept out of the long steps, so that an edited page does not repeat those. They are these two,
-# and the ordinary ones with the tag "external", which run in the step "commands".
-GUIDES = process_tests("python_guide", "workspace")
+
+def gate_step(name: str, *parts: Step) -> list[Step]:
+    return [dataclasses.replace(part, part_of=name) for part in parts]
+
+
+# Each test runs once, in the build that tells the most about it. Only the sanitizers repeat tests, and schedule_test.py
+# checks that. Nothing compiles or simulates while a process test runs.
 GATE = [
-    Step("lint", partial(actions.lint, everything=True), "lint quick", minutes=1, reads="*.cc *.h *.py *.sh"),
-    Step("tsan", Tests("tsan", SUITES["actor"], "-notsan,-gate,-manual,-external"), minutes=2,
-         only_if_changed=ACTOR_RUNTIME),
-    Step("lanes", Tests("tsan", "//cluster/transport/... //server/rpc/..."), minutes=1),
-    Step("asan", Tests("asan", tags="-noasan,-gate,-manual,-external"), minutes=45),
-    Step("gcc", Tests("opt", "//... -//bench/...", f"{ORDINARY},-external"), minutes=18),
-    Step(
-        "console",
-        process_tests("console", "console_data", "console_orders", "prometheus", "etcd_import"),
-        "test looks",
-        minutes=7,
+    *gate_step("ci", Step("ci", actions.ci, "test lint quick")),
+    *gate_step("build", Step("build", actions.gcc_build)),
+    *gate_step("seeds", Step("seeds", partial(actions.search, tests=SIMULATIONS))),
+    *gate_step(
+        "processes",
+        Step("nodes", actions.gate_process_tests, "test partitions"),
+        Step("porcupine", partial(with_go_program, installer="tests/porcupine/install.sh"), "test go partitions"),
+        Step("readme", checks("./run demo, and the README's commands with its programs", {
+            "demo": "./run demo --yes",
+            "readme": "tests/readme_test.py README.md",
+        }), "test quick"),
+        Step("deploy", partial(actions.deploy, package="./run package --quick"), "test package deploy"),
     ),
-    Step("h2spec", partial(with_go_program, installer="tools/h2spec/install.sh"), "test go", minutes=1,
-         tests=process_tests("h2spec")),
-    Step("porcupine", partial(with_go_program, installer="tests/porcupine/install.sh"), "test go partitions", minutes=2,
-         tests=process_tests("porcupine"), reads="tests/porcupine/*"),
-    Step("etcd", actions.etcd, "test go partitions etcd", minutes=15,
-         reads="tests/etcd/* tests/porcupine/* tests/process/etcd/requirements.txt",
-         tests=process_tests("etcd_differential", "etcdctl", "etcd_porcupine", "etcd_kubernetes", "python_clients",
-                             "etcd_clients", "etcd_migration", "etcdctl_auth")),
-    Step("sdks", sdks.test_current, "test sdks partitions", minutes=50,
-         reads="clients/* bench/messaging/* tests/compat/mocks/*",
-         tests=process_tests("sdk_conformance", "room", "released_sdk", "orders", "jobs", "sdk_workers",
-                             "workflow_faults", "workflow_run_formats")),
-    Step("proxies", actions.proxies, "test partitions", minutes=1, tests=process_tests("proxies")),
-    Step("deploy", partial(actions.deploy, package="./run package --quick"), "test package deploy", minutes=5,
-         tests=process_tests("deploy_packages", "deploy_containers", "deploy_glibc", "deploy_manifests"),
-         reads="CHANGELOG.md docs/operating/deployment.md deploy/* clients/python/* clients/typescript/* "
-               "docs/operating/backup.md apps/examples/* tests/sdk_packages_test.sh"),
-    Step("cmake", checks("the actor library through FetchContent", {
-        "cmake-debian": "tests/cmake_test.py DebianTest SubprojectTest",
-        "cmake-conda-forge": "tests/cmake_test.py CondaForgeTest",
-    }, needs={"cmake-conda-forge": "micromamba"}), "cmake", minutes=3,
-         reads="docs/guides/actors.md apps/examples/* tests/cmake_test.py"),
-    Step("fuzz", actions.fuzz, "fuzz", minutes=3, reads="tests/fuzz/*"),
-    Step("bench", actions.benchmarks, "test quick", minutes=4, tests=actions.BENCHMARK_TESTS, reads="*.cc *.h"),
-    Step("mutants", Tests("opt", tags="mutants"), minutes=4),
-    Step("commands", actions.commands, "test quick", minutes=3, reads="*"),
-    Step("guides", GUIDES, minutes=5, reads="docs/guides/cluster-actors.md apps/examples/*"),
-    Step("seeds", Tests("opt", "//... " + GUIDES.targets.replace("//", "-//"), "gate"), "test partitions", minutes=65),
-    Step("coverage", actions.coverage, minutes=12, reads="actor/*.cc actor/*.h tests/actor/*.cc tests/actor/*.h",
-         only_if_changed=ACTOR_RUNTIME),
+    *gate_step("sdks", Step("sdks", sdks.test_all, "test sdks partitions")),
+    *gate_step(
+        "neighbours",
+        Step("mixed", actions.mixed_cluster, "test go partitions"),
+        Step("etcd", actions.etcd, "test go partitions etcd"),
+        Step("console", process_tests("console", "console_data", "console_orders", "prometheus", "etcd_import"),
+             "test looks"),
+    ),
+    *gate_step(
+        "sanitizers",
+        Step("asan", Tests("asan", tags=f"{ORDINARY},quick,-noasan"), "test quick sanitizers"),
+        Step("fuzz", actions.fuzz, "quick sanitizers"),
+        Step("tsan", Tests("tsan", SUITES["actor"], "-notsan,-gate,-manual,-external")),
+        Step("lanes", Tests("tsan", "//cluster/transport/... //server/rpc/...")),
+    ),
 ]
 
 DEBIAN13 = [
     Step("root", platforms.debian13_root, "test debian13", essential=True),
-    Step("demo", partial(platforms.on_debian13, command="./run demo --yes && tests/readme_test.py README.md"),
-         minutes=15, reads="*"),
-    Step("data", platforms.debian13_data, minutes=3, reads="*"),
-    Step("test", partial(platforms.on_debian13, command="./run test --all --yes --no-skips"), minutes=45, reads="*"),
-    Step("package", partial(platforms.on_debian13, command="tests/built_packages_test.sh --quick"),
-         minutes=15, reads="*"),
-    Step("release", partial(platforms.on_debian13, command="tests/built_packages_test.sh"), minutes=25, reads="*"),
+    Step("demo", partial(platforms.on_debian13, command="./run demo --yes && tests/readme_test.py README.md")),
+    Step("data", platforms.debian13_data),
+    Step("test", partial(platforms.on_debian13, command="./run test --all --yes --no-skips")),
+    Step("package", partial(platforms.on_debian13, command="tests/built_packages_test.sh --quick")),
+    Step("release", partial(platforms.on_debian13, command="tests/built_packages_test.sh")),
 ]
 
 
@@ -186,14 +168,30 @@ LONG = [
          about="one of three nodes is down under full load, then comes back"),
     tagged("soak", "--minutes=60", SECONDS, "good clients beside bad ones of every kind"),
     tagged("churn", "--minutes=60", SECONDS, "nodes and names come and go; memory and idle traffic level off"),
-    Step("fuzz", lambda job: actions.fuzz(job, int(job.flags["minutes"])), "fuzz", flags="--minutes=60",
+    Step("fuzz", lambda job: actions.fuzz(job, int(job.flags["minutes"])), "quick sanitizers", flags="--minutes=60",
          about="libFuzzer on the gRPC server and the peer protocols, one target after the other"),
-    Step("kubernetes", actions.kubernetes_storage, "test go",
-         about="the storage tests of k8s.io/apiserver, against the etcd endpoint of three nodes"),
-    Step("sdks", sdks.test_older_releases, "test sdks partitions",
-         about="the SDKs of the releases before the latest, with their own scenarios, against today's nodes"),
-    Step("debian13", platforms.debian13_root, flags="--only=demo,data,test,package,release or --fresh",
-         about="builds and tests in a Debian 13 root, and resumes"),  # stands for the steps of DEBIAN13
+    Step("mutants", Tests("opt", tags="mutants"), about="the tests must find each planted bug"),
+    Step("h2spec", partial(with_go_program, installer="tools/h2spec/install.sh"), "test go",
+         about="the HTTP/2 conformance suite, against a node's gRPC ports"),
+    Step("proxies", actions.proxies, "test partitions", about="HAProxy, nginx and Caddy in front of three nodes"),
+    Step("broken-link", process_tests("broken_link"), "test partitions",
+         about="a link between two nodes fails; it needs an idle machine"),
+    Step("kubernetes", actions.kubernetes, "test go partitions etcd",
+         about="kube-apiserver and its storage tests, against the etcd endpoint of three nodes"),
+    Step("etcd-clients", actions.etcd_clients, "test go partitions etcd etcd_clients",
+         about="Patroni, and etcd's clients for Java, Go and Python"),
+    Step("bench", actions.benchmarks, "test quick", about="builds the benchmarks, and runs each briefly"),
+    Step("coverage", actions.coverage, about="the tests must reach 90% of the lines in actor/"),
+    Step("cmake", checks("the actor library through FetchContent", {
+        "cmake-debian": "tests/cmake_test.py DebianTest SubprojectTest",
+        "cmake-conda-forge": "tests/cmake_test.py CondaForgeTest",
+    }, needs={"cmake-conda-forge": "micromamba"}), "cmake",
+         about="builds the actor guide's CMake project, with Debian's libraries and with conda-forge's"),
+    Step("lint", partial(actions.lint, everything=True), "lint quick", about="clang-tidy and GCC on all C++ files"),
+    Step("scripts", checks("./run long with few seeds", {"long": "tools/long_test.sh"}),
+         about="runs ./run long itself from end to end, with few seeds"),
+    Step("debian13", platforms.debian13_root, flags="--only=demo,data,test,package,release",
+         about="builds and tests in a Debian 13 root"),  # stands for the steps of DEBIAN13
     Step("systems", other_systems.check, "systems",
          about="the actor library for Windows, with its tests under Wine, and for macOS, where it is only compiled"),
     Step("arm64", platforms.arm64, "test arm64",
@@ -205,5 +203,5 @@ LONG = [
     Step("container", platforms.container, "test container", flags="--cold for a new image and an empty cache",
          about="as root, lets a user without sudo run the demo and the tests through Podman"),
     Step("release", partial(actions.deploy, package="./run package"), "test package deploy",
-         about="the gate's deploy step on the profile-guided packages, as root"),
+         about="builds the profile-guided packages and tests them as the gate's deploy does, as root"),
 ]

@@ -33,7 +33,8 @@ jobs:
     timeout-minutes: 180
     container:
       image: debian:12
-      options: --init
+      # The tests install the packages in root file systems, which needs namespaces and mounts.
+      options: --init --privileged
     steps:
       # With Git, --version includes the commit.
       - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
@@ -42,8 +43,8 @@ jobs:
           persist-credentials: false
       # The checkout belongs to the runner's user, and the container runs as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: ./run package --yes
-      - run: tests/sdk_packages_test.sh
+      # This builds the packages in dist/, and tests those very files.
+      - run: ./run long release --yes
       - uses: actions/upload-artifact@v7
         with:
           name: packages-${{ matrix.runner }}

@@ -119,8 +119,9 @@ void ForEachSeed(uint64_t seeds, absl::FunctionRef<void(uint64_t)> run) {
   const uint64_t only = FromEnvironment("TROUPE_SEED");
   const uint64_t many = FromEnvironment("TROUPE_SEEDS");
   const uint64_t factor = std::max<uint64_t>(FromEnvironment("TROUPE_SEED_FACTOR"), 1);
-  const uint64_t first = only != 0 ? only : 1;
-  const uint64_t last = only != 0 ? only : many != 0 ? many : seeds * factor;
+  const uint64_t offset = FromEnvironment("TROUPE_SEED_OFFSET");
+  const uint64_t first = only != 0 ? only : offset + 1;
+  const uint64_t last = only != 0 ? only : offset + (many != 0 ? many : seeds * factor);
   for (uint64_t seed = first; seed <= last; ++seed) {
     const int failures = Failures();
     std::string thrown;

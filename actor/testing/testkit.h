@@ -19,7 +19,7 @@
 //
 // An expectation that is not met throws ExpectationFailed, which ends the test and says what came instead. The first
 // seed that fails is printed; TROUPE_SEED=n in the environment runs that seed alone, TROUPE_SEEDS=n runs n seeds, and
-// TROUPE_SEED_FACTOR=n runs n times as many as the test asks for.
+// TROUPE_SEED_FACTOR=n runs n times as many as the test asks for. TROUPE_SEED_OFFSET=n skips the first n seeds.
 //
 // Read next: schedule_explorer.h (threads under schedules that a seed decides), model_platform.h, datadriven.h.
 #ifndef TROUPE_ACTOR_TESTING_TESTKIT_H_

@@ -1,4 +1,4 @@
-// Runs one target under libFuzzer. Build it with --config=fuzz.
+// Runs one target under libFuzzer. Build it with --config=asan.
 //   fuzz                                  lists the targets
 //   fuzz TARGET [-FLAG=VALUE...] CORPUS   adds the seeds to the directory CORPUS, then fuzzes
 //   fuzz TARGET FILE                      runs one input
@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
@@ -23,15 +24,11 @@ static void SilenceProtobuf() { absl::SetMinLogLevel(absl::LogSeverityAtLeast::k
 static void SilenceProtobuf() { google::protobuf::SetLogHandler(nullptr); }
 #endif
 
-extern "C" int LLVMFuzzerRunDriver(int* argc, char*** argv, int (*run)(const uint8_t* data, size_t size));
 extern "C" size_t LLVMFuzzerMutate(uint8_t* data, size_t size, size_t max_size);
 
 namespace {
 
 const troupe::fuzz::Target* target = nullptr;
-
-// libFuzzer reads this section as coverage, and reports it as "ft".
-[[gnu::section("__libfuzzer_extra_counters"), gnu::used]] uint8_t block_counters[1 << 17];
 
 std::vector<std::string> DefaultFlags() {
   return {// Inputs are short, so a large allocation means that a length in one was trusted.
@@ -58,15 +55,6 @@ void WriteSeeds(const std::filesystem::path& corpus) {
 
 }  // namespace
 
-// GCC has no inline counters, and calls a hook in each basic block instead. libFuzzer's own hook refuses to work, so
-// the linker's --wrap sends the calls here.
-void CountBlock() asm("__wrap___sanitizer_cov_trace_pc");
-void CountBlock() {
-  const auto offset = reinterpret_cast<uintptr_t>(__builtin_return_address(0)) - reinterpret_cast<uintptr_t>(&target);
-  uint8_t& counter = block_counters[(offset * 0x9E3779B97F4A7C15) >> 47];
-  if (counter != UINT8_MAX) ++counter;
-}
-
 extern "C" size_t LLVMFuzzerCustomMutator(uint8_t* data, size_t size, size_t max_size, unsigned seed) {
   troupe::Random random(seed);
   if (!target->protobuf || size < target->header_bytes || random.PerMille(50)) {
@@ -79,29 +67,35 @@ extern "C" size_t LLVMFuzzerCustomMutator(uint8_t* data, size_t size, size_t max
   return target->header_bytes + message.size();
 }
 
-int main(int argc, char** argv) {
+// libFuzzer calls this before it reads its flags. The target's name is replaced with the default flags.
+extern "C" int LLVMFuzzerInitialize(int* argc, char*** argv) {
   static const std::vector<troupe::fuzz::Target> targets = troupe::fuzz::AllTargets();
-  for (const troupe::fuzz::Target& each : targets) {
-    if (argc == 1) std::cout << each.name << "\n";
-    if (argc > 1 && each.name == argv[1]) target = &each;
+  static std::vector<char*> arguments(*argv, *argv + *argc);
+  if (arguments.size() == 1) {
+    for (const troupe::fuzz::Target& each : targets) std::cout << each.name << "\n";
+    std::exit(0);
   }
-  if (argc == 1) return 0;
+  for (const troupe::fuzz::Target& each : targets) {
+    if (each.name == arguments[1]) target = &each;
+  }
   if (target == nullptr) {
-    std::cerr << "error: there is no target " << argv[1] << "; run without arguments to list them\n";
-    return 2;
+    std::cerr << "error: there is no target " << arguments[1] << "; run without arguments to list them\n";
+    std::exit(2);
   }
   FLAGS_minloglevel = google::FATAL;
   FLAGS_logtostderr = true;
   SilenceProtobuf();
-  if (std::filesystem::is_directory(argv[argc - 1])) WriteSeeds(argv[argc - 1]);
-  std::vector<std::string> defaults = DefaultFlags();
-  std::vector<char*> arguments = {argv[0]};
-  for (std::string& flag : defaults) arguments.push_back(flag.data());
-  arguments.insert(arguments.end(), argv + 2, argv + argc + 1);
-  argc = static_cast<int>(arguments.size()) - 1;
-  argv = arguments.data();
-  return LLVMFuzzerRunDriver(&argc, &argv, [](const uint8_t* data, size_t size) {
-    target->run(std::string(data, data + size));
-    return 0;
-  });
+  if (std::filesystem::is_directory(arguments.back())) WriteSeeds(arguments.back());
+  static std::vector<std::string> defaults = DefaultFlags();
+  arguments.erase(arguments.begin() + 1);
+  for (std::string& flag : defaults) arguments.insert(arguments.begin() + 1, flag.data());
+  *argc = static_cast<int>(arguments.size());
+  arguments.push_back(nullptr);
+  *argv = arguments.data();
+  return 0;
+}
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  target->run(std::string(data, data + size));
+  return 0;
 }

@@ -10,6 +10,7 @@
 #include "gtest/gtest.h"
 #include "tests/mutants/raft.h"
 #include "tests/raft/runner.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::raft {
 namespace {
@@ -22,13 +23,13 @@ uint64_t Schedules() {
 
 TEST(ActionTest, NoScheduleViolatesAProperty) {
   const uint64_t schedules = Schedules();
-  std::atomic<uint64_t> next{1};
+  std::atomic<uint64_t> next{SeedOffset() + 1};
   std::mutex mutex;
   Coverage coverage;
   std::string violations;
   const auto work = [&] {
     Coverage mine;
-    for (uint64_t seed = next++; seed <= schedules; seed = next++) {
+    for (uint64_t seed = next++; seed <= SeedOffset() + schedules; seed = next++) {
       const std::optional<Failure> failure = RunSchedule(seed, {.coverage = &mine});
       if (!failure.has_value()) continue;
       std::lock_guard lock(mutex);

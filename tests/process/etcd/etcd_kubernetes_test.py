@@ -1,4 +1,4 @@
-"""Runs kube-apiserver on three nodes with TLS, in a network of its own. Start it with: ./run gate --only=etcd"""
+"""Runs kube-apiserver on three nodes with TLS, in a network of its own. Start it with: ./run long kubernetes"""
 
 import json
 import os

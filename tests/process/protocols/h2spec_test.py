@@ -1,4 +1,4 @@
-"""Runs the HTTP/2 conformance suite h2spec against a node's gRPC ports. Start it with: ./run gate --only=h2spec"""
+"""Runs the HTTP/2 conformance suite h2spec against a node's gRPC ports. Start it with: ./run long h2spec"""
 
 import os
 import subprocess

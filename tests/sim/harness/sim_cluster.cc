@@ -1,7 +1,10 @@
 #include "tests/sim/harness/sim_cluster.h"
 
 #include <glog/logging.h>
+#include <unistd.h>
 
+#include <csignal>
+#include <cstdio>
 #include <cstdlib>
 #include <iostream>
 #include <optional>
@@ -24,18 +27,32 @@ Message OverTheWire(const Message& message) {
   return copy;
 }
 
+// A broken invariant aborts the program before the test can name its seed, which a search of many seeds must tell.
+void NameSeedOnCrash(uint64_t seed) {
+  if (std::getenv("TROUPE_SEED_OFFSET") == nullptr) return;
+  static char line[80];
+  static int length = 0;
+  length = std::snprintf(line, sizeof line, "crashed in the simulation of seed %s\n", std::to_string(seed).c_str());
+  for (const int number : {SIGABRT, SIGSEGV}) {
+    std::signal(number, [](int received) {
+      [[maybe_unused]] const ssize_t written = write(STDERR_FILENO, line, length);
+      std::signal(received, SIG_DFL);
+      std::raise(received);
+    });
+  }
+}
+
 }  // namespace
 
 bool ClustersStartSplit() { return std::getenv("TROUPE_START_SPLIT") != nullptr; }
 
-SimCluster::SimCluster(uint64_t seed) : SimMachines(seed) {}
+SimCluster::SimCluster(uint64_t seed) : SimMachines(seed) { NameSeedOnCrash(seed); }
 
 SimCluster::~SimCluster() { DestroyNodes(); }
 
 void SimCluster::Start(const std::string& name) {
   if (up(name)) return;
-  const bool starts_split =
-      ClustersStartSplit() && disks().empty() && founding_format >= kSplitVersion && placement(name).awaited_nodes <= 1;
+  const bool starts_split = ClustersStartSplit() && disks().empty() && placement(name).awaited_nodes <= 1;
   if (starts_split) shards = 3;
   SimMachines::Start(name);
   CHECK(!starts_split || SplitTo(5));
@@ -59,7 +76,7 @@ bool SimCluster::SplitTo(int count) { return AwaitShards(count); }
 
 void SimCluster::SplitAtRandom(Duration length) {
   Random random = simulator().StreamFor("splits");
-  if (founding_format < kSplitVersion || random.Below(3) == 0) return;
+  if (random.Below(3) == 0) return;
   for (uint64_t left = 1 + random.Below(shards); left > 0; --left) {
     simulator().At(simulator().Now() + length * random.Below(1000) / 1000, /*node=*/0, Simulator::Kind::kEvent,
                    [this] { RequestShards(split_driver().wanted() + 1); });

@@ -75,10 +75,9 @@ void ReadEverything(TroupeNode& node) {
   node.backup().VerifyShard({}, kCallTimeout, kIgnoreResponse);
   node.backup().HoldShard({}, kCallTimeout, [&node](const absl::StatusOr<kv::v1::HoldShardResponse>& held) {
     if (!held.ok()) return;
-    kv::v1::ReadBucketRequest read;
+    kv::v1::ReadShardRequest read;
     read.set_moment(held->moment());
-    read.set_bucket(SlotOf("key3") / kSlotsPerBucket);
-    node.backup().ReadBucket(read, kCallTimeout, kIgnoreResponse);
+    node.backup().ReadShard(read, kCallTimeout, kIgnoreResponse);
   });
   kv::v1::VerifyFilesRequest verify;
   verify.set_node("n1");

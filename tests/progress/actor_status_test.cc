@@ -190,9 +190,5 @@ TEST_F(ActorStatusTest, ABadRequestGetsItsCause) {
   EXPECT_THAT(Summary("probe:a", /*wait_ms=*/20'001), testing::HasSubstr("wait_ms is at most"));
 }
 
-class Version11ActorStatusTest : public WithoutOverflow<ActorStatusTest> {};
-
-TEST_F(Version11ActorStatusTest, ItNeedsTheUpgrade) { EXPECT_THAT(Summary("probe:a"), testing::HasSubstr("upgrade")); }
-
 }  // namespace
 }  // namespace troupe::sim

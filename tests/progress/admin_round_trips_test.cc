@@ -6,7 +6,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/operators/trace_service.h"
-#include "durable/actors/delivery_pause.h"
 #include "durable/actors/virtual_runtime.h"
 #include "kvstore/auth/auth_service.h"
 #include "server/access/access_control.h"
@@ -25,14 +24,10 @@ TEST_F(AdminRoundTripsTest, BackupAndVerification) {
   const std::string view = absl::StrCat("moment: ", snapshot.shards(0).moment());
   EXPECT_EQ(Trips(entry().backup(), &BackupService::ReadShard, view), 1);
   EXPECT_EQ(Trips(entry().backup(), &BackupService::HashShard, view), 1);
-  EXPECT_EQ(Trips(entry().backup(), &BackupService::ReadBucket, view), 1);
   EXPECT_EQ(Trips(entry().backup(), &BackupService::ReadSystemRows, view), 1);
   EXPECT_EQ(Trips(entry().backup(), &BackupService::HoldShard), 2);
   EXPECT_EQ(Trips(entry().backup(), &BackupService::VerifyShard), 3);
   EXPECT_EQ(Trips(entry().backup(), &BackupService::VerifyFiles, "node: 'n1'"), 1);
-  durable::DeliveryPause delivery(RouterOn("entry"), entry().virtual_actors().router());
-  EXPECT_EQ(Trips(delivery, &durable::DeliveryPause::PauseDelivery, "token: 1 pause_ms: 5000"), 2);
-  EXPECT_EQ(Trips(delivery, &durable::DeliveryPause::ResumeDelivery, "token: 1"), 2);
 }
 
 TEST_F(AdminRoundTripsTest, Restore) {

@@ -9,9 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "durable/actors/owner/expiry_sweeper.h"
 #include "durable/actors/rows/tombstones.h"
-#include "durable/messaging/row_versions.h"
 #include "gtest/gtest.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/service/router.h"
 #include "tests/sim/harness/cluster_fixture.h"
@@ -119,7 +117,6 @@ TEST(TombstoneTableTest, TheStoredFormat) {
   for (const char* actor : {"troupe.topic:t", "troupe.state:{p}%"}) {
     const std::string key = TombstoneTable::KeyFor(actor);
     EXPECT_EQ(finest.ShardOf(key), finest.ShardOf(durable::ActorKeys(actor).Head()));
-    EXPECT_EQ(VersionNeededByRow(static_cast<uint32_t>(SystemKind::kActor), key, stored), kTombstonesVersion);
   }
 }
 
@@ -150,15 +147,8 @@ class TombstoneSweepTest : public MessagingFixture {
   }
 };
 
-class TombstoneUpgradeTest : public TombstoneSweepTest {
- protected:
-  TombstoneUpgradeTest() { cluster_.founding_format = kDataRowsVersion; }
-};
-
-TEST_F(TombstoneUpgradeTest, OldRowsGoAfterTheUpgradeAndTheNumberingContinues) {
+TEST_F(TombstoneSweepTest, TheRowsOfDeletedNamesGoAndTheNumberingContinues) {
   UseAndDelete();
-  EXPECT_EQ(RowsAfter(), "ehh");
-  FinalizeUpgrade();
   EXPECT_EQ(RowsAfter(), "gg");
   EXPECT_EQ(Fetch(), "NOT_FOUND");
   EXPECT_EQ(Json(), "NOT_FOUND");

@@ -8,7 +8,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "durable/actors/actor_limits.h"
-#include "durable/messaging/row_versions.h"
 #include "gtest/gtest.h"
 #include "tests/sim/actors/worker_fixture.h"
 
@@ -124,22 +123,6 @@ TEST_F(JobTurnsTest, ATickThatIsLoadedLongAfterASelfDeletionDoesNotReviveTheActo
   EXPECT_FALSE(durable::HoldsData(Head("probe:a")));
 }
 
-TEST_F(JobTurnsTest, ADeletionDropsTheNextStepThatAJobHasSentToItself) {
-  durable::pb::OwnerCall pause;
-  pause.set_kind(durable::pb::OwnerCall::PAUSE);
-  pause.set_shard(cluster_.ShardOf("probe:a"));
-  pause.set_number(1);
-  pause.set_pause_ms(5000);
-  ASSERT_TRUE(cluster_.Route(pause).ok());
-  Act("probe:a", "sends { actor: 'probe:a' act { append: 'old' } } sends { actor: 'probe:b' act { append: 'sent' } }");
-  Delete("probe:a");
-  Act("probe:a", "sends { actor: 'probe:a' act { append: 'new' } }");
-  RestartAll();
-  Drain();
-  EXPECT_EQ(Stored("probe:a"), "new");
-  EXPECT_EQ(Stored("probe:b"), "sent");
-}
-
 TEST_F(JobTurnsTest, TheTurnsThatAWorkerRunsAfterADeletionRunAgain) {
   const FakeWorker& worker = Connect("n1", Clerk());
   Call("clerk:a", "add", "40");
@@ -152,8 +135,6 @@ TEST_F(JobTurnsTest, TheTurnsThatAWorkerRunsAfterADeletionRunAgain) {
 TEST_F(JobTurnsTest, ATimeoutIsTheOnlyOutcomeThroughARestart) {
   Block("probe:b");
   Act("probe:a", Request("probe:b", 1, 20'000) + Request("probe:b", 2, kHourMs) + Request("probe:b", 3, 2000));
-  const auto kind = static_cast<uint32_t>(SystemKind::kActor);
-  EXPECT_EQ(VersionNeededByRow(kind, "h{probe:a}", Head("probe:a").SerializeAsString()), kJobOptionsVersion);
   cluster_.RunFor(absl::Milliseconds(1800));
   EXPECT_EQ(Stored("probe:a"), "");
   cluster_.RunFor(absl::Milliseconds(400));
@@ -245,7 +226,7 @@ TEST_F(JobTurnsTest, ADeletionDropsTheOutcomesOfEarlierRequests) {
   EXPECT_EQ(CountRows("h{probe:"), 1U);
 }
 
-TEST_F(JobTurnsTest, CountsThatRelease05HasOutdatedLoseNoOutcome) {
+TEST_F(JobTurnsTest, StoredCountsThatRelease05HasOutdatedLoseNoOutcome) {
   Block("probe:target");
   Act("probe:a", "sends { actor: 'probe:target' tag: 1 }");
   cluster_.RunFor(absl::Seconds(1));
@@ -355,44 +336,9 @@ TEST_F(JobTurnsTest, BadInputChangesNothing) {
   EXPECT_EQ(Call("clerk:a", "add", "0"), "1");
 }
 
-TEST(QueuedRowVersionTest, OnlyARequestOrAStoredIdRaisesTheVersion) {
-  durable::pb::QueuedMessage message;
-  const auto needed = [&] {
-    return VersionNeededByRow(static_cast<uint32_t>(SystemKind::kActor), "q{probe:a}", message.SerializeAsString());
-  };
-  EXPECT_EQ(needed(), kActorsVersion);
-  message.set_tag(1);
-  EXPECT_EQ(needed(), kActorOperationsVersion);
-  message.set_id("an ID");
-  EXPECT_EQ(needed(), kMessageIdsVersion);
-}
-
-using Version11JobTurnsTest = WithoutOverflow<JobTurnsTest>;
-
-TEST_F(Version11JobTurnsTest, WhatRelease04WouldIgnoreWaitsForTheUpgrade) {
-  world_.options.inbox_capacity = 2;
-  RestartAll();
-  const FakeWorker& worker = Connect("n1", Clerk());
-  const std::vector<actor::v1::Call> calls = {
-      ActCall("probe:a", "deletes: true"), ActCall("probe:a", Request("probe:b", 1, 100)),
-      MethodCall("clerk:a", "script", "deletes_actor: true"),
-      MethodCall("clerk:a", "script", "sends { actor: 'clerk:b' method: 'peek' reply_method: 'note' timeout_ms: 1 }")};
-  for (const actor::v1::Call& call : calls) EXPECT_EQ(Ask(call), "UPGRADE_NEEDED MAYBE_DELIVERED");
-  EXPECT_EQ(Tell(ActCall("probe:c", "")), "UPGRADE_NEEDED NOT_DELIVERED");
-  last_error_ = Connect("n1", Clerk(1)).ended.value_or(absl::OkStatus());
-  EXPECT_TRUE(absl::IsFailedPrecondition(last_error_) && LastErrorSays("upgrade finalize")) << last_error_;
-  EXPECT_FALSE(worker.accepts_job_options);
-
-  ASSERT_TRUE(cluster_.Eventually([&] {
-    Pending<cluster::v1::Upgrade> upgrade;
-    cluster_.node("n1")->placement_service().FinalizeUpgrade({}, ActorCluster::kTimeout, ActorCluster::Into(upgrade));
-    return cluster_.Await(upgrade).ok();
-  }));
-  cluster_.RunFor(absl::Seconds(2));
-  EXPECT_TRUE(worker.accepts_job_options);
-  for (const actor::v1::Call& call : calls) EXPECT_TRUE(cluster_.Await(Begin(call)).ok());
-  EXPECT_EQ(Tell(ActCall("probe:c", "")), "accepted");
-  EXPECT_TRUE(Connect("n1", Clerk(1)).accepts_job_options);
+TEST_F(JobTurnsTest, ANodeAnnouncesTheFeaturesThatWorkersLookFor) {
+  const FakeWorker& worker = Connect("n1", Clerk(1));
+  EXPECT_TRUE(worker.opened && worker.accepts_requests && worker.accepts_job_options);
 }
 
 }  // namespace

@@ -2,7 +2,6 @@
 #include <string>
 
 #include "gtest/gtest.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "tests/sim/messaging/messaging_fixture.h"
 
 namespace troupe::sim::durable_messaging {
@@ -50,18 +49,10 @@ TEST_F(KeyedAppendTest, ANewTopicOfTheSameNameKnowsNoEarlierKey) {
   EXPECT_EQ(TextOf(cluster_.Await(overtaken)), "NOT_FOUND");
 }
 
-class KeyedAppendUpgradeTest : public MessagingFixture {
- protected:
-  KeyedAppendUpgradeTest() { cluster_.founding_format = kDataRowsVersion; }
-};
+using StateKeysTest = MessagingFixture;
 
-TEST_F(KeyedAppendUpgradeTest, KeysAreRefusedWhileAnOwnerMayBeOlder) {
-  CreateTopic();
+TEST_F(StateKeysTest, AListingChecksItsToken) {
   CreatePool(R"( initial_json: '{"a":1}')");
-  EXPECT_EQ(Append({"a"}, kKey), "FAILED_PRECONDITION");
-  EXPECT_EQ(Call(&StatePools::ListStateKeys, "pool: 'p'"), "FAILED_PRECONDITION");
-  FinalizeUpgrade();
-  EXPECT_EQ(Append({"a"}, kKey), "sequence: 1");
   EXPECT_EQ(Call(&StatePools::ListStateKeys, "pool: 'p'"), R"(keys: "a" version: 1)");
   EXPECT_EQ(Call(&StatePools::ListStateKeys, "pool: 'p' page_token: 'x'"), "INVALID_ARGUMENT");
 }

@@ -432,12 +432,13 @@ TEST_F(SessionTest, StatusTellsTheHealthInSentencesAndInItsExitCode) {
                  3,        2,    0,         64,
                  64,       1,    1'204'311, 48'200'000,
                  214,      1,    0};
+  api_.status.node.tls_mode = "off";
   EXPECT_EQ(Do("status"),
             (Seen{"Cluster    c0ffee, 3 nodes, 2 alive\n"
                   "Health     ok\n"
                   "Tolerance  0 nodes may fail: 1 replica of each shard\n"
                   "Data       64 shards x 1 replica, all serving, 48.2 MB, about 1,204,311 keys\n"
-                  "Node       n1 at 127.0.0.1:7101, version 0.1.0, up 2 h 14 min, generation 3, data in d/n1 "
+                  "Node       n1 at 127.0.0.1:7101, version 0.1.0, up 2 h 14 min, generation 3, TLS off, data in d/n1 "
                   "(format 1)\n"
                   "Actors     214 alive, 1 restart, 0 undelivered messages\n",
                   "", 0}));
@@ -453,7 +454,8 @@ TEST_F(SessionTest, StatusTellsTheHealthInSentencesAndInItsExitCode) {
             "{\"cluster_id\":\"c0ffee\",\"health\":\"degraded\",\"problems\":[{\"summary\":\"shard 7 has no leader\","
             "\"remedy\":\"start n2 again\"}],\"node\":{\"name\":\"n1\",\"node_id\":\"id\",\"generation\":\"3\","
             "\"address\":\"127.0.0.1:7101\",\"version\":\"0.1.0\",\"uptime_seconds\":8040,\"data_dir\":\"d/n1\","
-            "\"format\":1},\"nodes\":3,\"nodes_alive\":2,\"nodes_may_fail\":0,\"shards\":64,\"shards_serving\":64,"
+            "\"format\":1,\"tls_mode\":\"off\"},\"warnings\":[],\"nodes\":3,\"nodes_alive\":2,\"nodes_may_fail\":0,"
+            "\"shards\":64,\"shards_serving\":64,"
             "\"copies_per_shard\":1,"
             "\"approximate_keys\":\"1204311\",\"approximate_bytes\":\"48200000\","
             "\"keyspace_keys\":\"0\",\"history_bytes\":\"0\",\"actors\":\"214\","

@@ -87,7 +87,7 @@ class ReminderTest(RowsTest):
         self.assertEqual(self.warnings(), [])
 
 
-class Version12BackupTest(RowsTest):
+class BackupFormatTest(RowsTest):
     """No worker hosts the type `idle`, so its messages stay queued."""
 
     MESSAGES = 3000
@@ -97,41 +97,30 @@ class Version12BackupTest(RowsTest):
         self.n1.data_dir = str(self.path / directory)
         self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
 
-    def backup_format(self):
-        self.cli("backup", "backup")
-        return json.loads((self.path / "backup/MANIFEST").read_text().splitlines()[0])["format"]
+    def backup_format(self, name):
+        self.cli("backup", name)
+        return json.loads((self.path / name / "MANIFEST").read_text().splitlines()[0])["format"]
 
-    def store_inbox(self, count, message=None, **head):
+    def store_inbox(self, count, **head):
         numbers = range(1, count + 1)
-        self.store(
-            [row(f"q{{idle:a}}i{n:016x}", QueuedMessage(sequence=n, call=ADD, **message or {})) for n in numbers]
-        )
+        self.store([row(f"q{{idle:a}}i{n:016x}", QueuedMessage(sequence=n, call=ADD)) for n in numbers])
         self.store(head_rows("idle:a", 2, inbox={"last": count, "size": count}, **head))
 
-    def test_an_overflowed_inbox_is_restored_only_from_cluster_version_12_on(self):
+    def test_the_format_follows_the_cluster_version_and_a_lower_version_refuses_it(self):
         excess = self.MESSAGES - 1024
         self.store_inbox(self.MESSAGES, overflow={"messages": excess, "bytes": 20 * excess})
-        self.assertEqual(self.backup_format(), 5)
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/messaging-11.tgz")) as files:
+        self.assertEqual(self.backup_format("backup"), 8)
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/messaging-release-0.7.tgz")) as files:
             files.extractall(self.path / "older")
         self.restart_in("older/n1")
-        self.cli("restore", "backup", code=cli_jobs.REFUSED, says="need cluster version 12")
+        self.cli("restore", "backup", code=cli_jobs.REFUSED, says="troupe upgrade finalize")
+        self.assertEqual(self.backup_format("unfinalized"), 7, "the CLI of release 0.7 reads up to this format")
         self.restart_in("new")
         self.cli("restore", "backup")
         self.assertEqual(self.describe("idle:a")["inbox"]["size"], self.MESSAGES)
         [listed] = self.objects("actor", "list", "idle", "--attention")
         self.assertEqual(listed["backlog"], self.MESSAGES)
 
-    def test_a_queued_message_with_an_id_needs_format_5(self):
-        self.store_inbox(1, {"id": "m"})
-        self.assertEqual(self.backup_format(), 5)
-
-    def test_a_dead_letter_with_an_id_needs_format_5_and_waiting_for_a_host_does_not(self):
-        self.store_inbox(1)
-        self.assertEqual(self.backup_format(), 3)
-        letter = row(f"x{{idle:b}}{1:016x}", QueuedMessage(sequence=1, call=ADD, id="m"))
-        self.store([letter, row("h{idle:b}", ActorHead(dead_letters=1))])
-        self.assertEqual(self.backup_format(), 5)
 
 
 if __name__ == "__main__":

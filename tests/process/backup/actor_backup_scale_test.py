@@ -5,8 +5,7 @@ import json
 import actor_backups
 import claims
 import node
-from actor_backups import BANK, SNAPSHOTS, ask, backup_service, balance
-from fencing_test import Relay
+from actor_backups import ask, backup_service
 
 from troupe.kv.v1 import backup_pb2
 
@@ -14,15 +13,6 @@ COUNTERS = 100_000
 
 
 class ActorBackupScaleTest(actor_backups.ActorBackupCase):
-    def test_delivery_resumes_after_the_cli_is_killed(self):
-        n1 = self.start_node("--shards=2", program=BANK)
-        ask(n1, "account:alice", "Deposit", amount=5)
-        self.kill_after("PauseDelivery", 1, n1, "backup", self.backup, unknown=SNAPSHOTS)
-        ask(n1, "account:alice", "Transfer", to="bob", amount=5)
-        summary = self.troupe(Relay(self, n1, unknown=SNAPSHOTS), "backup", self.backup)
-        self.assertIn("1 actor and 1 queued message", summary, "two pauses overlap")
-        node.wait_until("the first pause expires", lambda: balance(n1, "bob") == 5)
-
     def test_many_actors_are_backed_up_in_files_of_limited_size(self):
         source = self.start_node("--shards=2")
         ask(source, "counter:first", "Add", n=42)

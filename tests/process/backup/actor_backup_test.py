@@ -12,9 +12,10 @@ import claims
 import grpc
 import node
 import python_worker
-from actor_backups import BANK, SNAPSHOTS, ask, backup_service, balance
+from actor_backups import BANK, ask, backup_service, balance
 from fencing_test import Relay, shards
 
+from troupe.internal.v1.actor_rows_pb2 import ActorHead, QueuedMessage
 from troupe.kv.v1 import backup_pb2
 from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
 
@@ -69,6 +70,31 @@ class CallLoad:
         node.wait_until("more calls are answered", lambda: len(self.replies) >= wanted)
 
 
+class TransferringRelay(Relay):
+    """Adds a credit of 30 for bob to alice's outbox in the rows that a backup reads. A node delivers too fast for a
+    test to catch that state."""
+
+    def service(self, details):
+        if not details.method.endswith("/ReadSystemRows"):
+            return super().service(details)
+
+        def read(request, _):
+            response = self._channel.unary_unary(details.method)(request, timeout=node.DEADLINE)
+            rows = list(backup_pb2.ReadSystemRowsResponse.FromString(response).rows)
+            for row in [each for each in rows if each.key == b"h{account:alice}"]:
+                head = ActorHead.FromString(row.value)
+                head.MergeFrom(ActorHead(outbox={"last": 1, "size": 1}, due_ms=1))
+                row.value = head.SerializeToString()
+                credit = {"actor": "account:bob", "message": "Credit", "json": '{"amount": 30}'}
+                queued = QueuedMessage(sequence=1, call=credit).SerializeToString()
+                rows.append(backup_pb2.SystemRow(kind=2, key=b"q{account:alice}o%016x" % 1, value=queued, version=1))
+                rows.append(backup_pb2.SystemRow(kind=3, key=b"%016x{account:alice}" % 1, version=1))
+            rows.sort(key=lambda row: (row.kind, row.key))
+            return backup_pb2.ReadSystemRowsResponse(rows=rows).SerializeToString()
+
+        return grpc.unary_unary_rpc_method_handler(read)
+
+
 class ActorBackupTest(actor_backups.ActorBackupCase):
     def test_durable_topics_and_state_pools_are_restored(self):
         source = self.start_node("--shards=2")
@@ -80,7 +106,6 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         topics.CommitCursor(durable_topics_pb2.CommitCursorRequest(topic="t", consumer="c", next=2))
         pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="p", initial_json='{"n": 1}'))
         self.troupe(source, "backup", self.backup)
-        self.assertIn('"format":4', (self.backup / "MANIFEST").read_text(), "release 0.3 refuses it")
 
         target = self.start_node("--shards=3", name="target")
         self.troupe(target, "restore", self.backup)
@@ -113,18 +138,6 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         python_worker.start(self, target, NOTE % 2)
         node.wait_until("it has resumed", lambda: note_type(target) == [("0", "0")])
         self.assertEqual(self.troupe(target, "ask", "note:a", "add", "4"), "7\n")
-
-    def test_a_large_quota_or_a_retention_limit_marks_a_backup_before_it_has_rows(self):
-        for name in ("pool", "topic"):
-            source = self.start_node("--shards=1", name=name)
-            if name == "pool":
-                create = state_pools_pb2.CreateStatePoolRequest(pool="p", quota_bytes=1 << 20)
-                state_pools_pb2_grpc.StatePoolServiceStub(source.channel).CreateStatePool(create, timeout=node.DEADLINE)
-            else:
-                self.troupe(source, "topic", "create", "t", "--max-age=1h")
-            backup = self.backup.with_name(name + "-backup")
-            self.troupe(source, "backup", backup)
-            self.assertIn('"format":4', (backup / "MANIFEST").read_text(), name)
 
     def test_a_large_pool_is_backed_up_whole_while_it_is_updated(self):
         source = self.start_node("--shards=2")
@@ -174,31 +187,20 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         _, source = members.popitem()
         for name in [*NAMES, "tenant"]:
             ask(source, "account:" + name, "Deposit", amount=OPENING_BALANCE)
+        rent = {"to": "landlord", "amount": 700}
         load = CallLoad(source, random_transfer)
         calls = []
 
         def after(method):
             calls.append(method)
-            if method == "PauseDelivery" and calls.count(method) == 1:
+            if method == "OpenSnapshot" and calls.count(method) == 1:
                 leader.kill()
-            if method == "PauseDelivery" and balance(source, "tenant") == OPENING_BALANCE:
-                ask(
-                    source,
-                    "account:tenant",
-                    "ScheduleTransfer",
-                    name="rent",
-                    delay_ms=3000,
-                    transfer={"to": "landlord", "amount": 700},
-                )
-            # Money moves between any two views.
-            if method == "HoldShard" and "PauseDelivery" in calls:
-                load.await_more(6)
+                ask(source, "account:tenant", "ScheduleTransfer", name="rent", delay_ms=3000, transfer=rent)
 
         with load.running():
             load.await_more(30)
-            saved = self.summary(Relay(self, source, after, SNAPSHOTS), "backup", self.backup)
-        self.assertGreater(calls.count("PauseDelivery"), 1, "the failover has broken the first cut")
-        self.assertGreater(saved["queued_messages"], 0)
+            saved = self.summary(Relay(self, source, after), "backup", self.backup, "--timeout=60s")
+        self.assertGreater(calls.count("OpenSnapshot"), 1, "the first snapshot was lost with its node")
         total = OPENING_BALANCE * len(NAMES)
         node.wait_until("the source delivers again", lambda: sum(balances(source).values()) == total)
         final = balances(source)
@@ -219,17 +221,14 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         for name in NAMES:
             ask(source, "account:" + name, "Deposit", amount=OPENING_BALANCE)
         load = CallLoad(source, random_transfer)
-        calls = []
 
         def after(method):
-            calls.append(method)
             if method == "ReadSystemRows":
                 load.await_more(3)
 
         with load.running():
             load.await_more(30)
             self.troupe(Relay(self, source, after), "backup", self.backup)
-        self.assertNotIn("PauseDelivery", calls)
         total = OPENING_BALANCE * len(NAMES)
         node.wait_until("the source has delivered all", lambda: sum(balances(source).values()) == total)
 
@@ -255,7 +254,6 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
             before = list(load.replies)
             self.assertRegex(self.troupe(source, "backup", self.backup), "1 key, .*, 13 actors, with users and roles")
             load.await_more(10)
-        self.assertIn('"format":3', (self.backup / "MANIFEST").read_text(), "an earlier CLI refuses it")
 
         target = self.start_node("--shards=7", name="target")
         self.assertIn("13 actors", self.troupe(target, "restore", self.backup))
@@ -282,12 +280,8 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         source = self.start_node("--shards=1", program=BANK)
         for name in ("alice", "bob"):
             ask(source, "account:" + name, "Deposit", amount=100)
-
-        def after(method):
-            if method == "PauseDelivery":
-                ask(source, "account:alice", "Transfer", key="once", to="bob", amount=30)
-
-        summary = self.troupe(Relay(self, source, after, SNAPSHOTS), "backup", self.backup)
+        ask(source, "account:alice", "Withdraw", key="once", amount=30)
+        summary = self.troupe(TransferringRelay(self, source), "backup", self.backup)
         self.assertIn("2 actors and 1 queued message", summary)
         self.assertEqual(len(list(self.backup.glob("*.rows"))), 4)
         return self.start_node("--shards=3", name="target", program=BANK)
@@ -347,26 +341,8 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         for command in (["restore"], ["backup", "verify"]):
             self.assertIn(file.name + " is damaged", self.troupe(other, *command, self.backup, code=6))
 
-    def test_a_cluster_without_actors_is_not_paused(self):
-        n1 = self.start_node("--shards=2")
-        self.troupe(n1, "auth", "user", "add", "alice")
-        earlier_release = Relay(self, n1, unknown=[*SNAPSHOTS, "PauseDelivery", "ResumeDelivery", "TrackActorRestore"])
-        for command in ("backup", "restore"):
-            self.assertNotIn("actors", self.summary(earlier_release, command, self.backup))
-
-    def test_a_pause_expires_and_bad_requests_are_rejected(self):
-        n1 = self.start_node("--shards=2", program=BANK)
-        service = backup_service(n1)
-        ask(n1, "account:alice", "Deposit", amount=5)
-        service.PauseDelivery(backup_pb2.PauseDeliveryRequest(token=7, pause_ms=300), timeout=node.DEADLINE)
-        ask(n1, "account:alice", "Transfer", to="bob", amount=5)
-        node.wait_until("the transfer arrives", lambda: balance(n1, "bob") == 5)
-        for token in (7, 8):
-            self.assert_refused(Code.ABORTED, service.ResumeDelivery, backup_pb2.ResumeDeliveryRequest(token=token))
-
-        for token, pause_ms in ((0, 1), (1, 0), (1, 30_001)):
-            request = backup_pb2.PauseDeliveryRequest(token=token, pause_ms=pause_ms)
-            self.assert_refused(Code.INVALID_ARGUMENT, service.PauseDelivery, request)
+    def test_bad_rows_are_rejected(self):
+        service = backup_service(self.start_node("--shards=2"))
         for kinds in ([], [0], [1], [4], [128], [2] * 1001):
             rows = [backup_pb2.SystemRow(kind=kind, key=b"h{a:b}", version=1) for kind in kinds]
             self.assert_refused(

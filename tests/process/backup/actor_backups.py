@@ -12,8 +12,6 @@ from troupe.actor.v1 import actor_pb2
 from troupe.kv.v1 import backup_pb2_grpc
 
 BANK = os.path.join(node.RUNFILES, "apps/examples/bank")
-# A relay that does not know this looks like a node of release 0.3, whose backups pause the delivery of messages.
-SNAPSHOTS = ["OpenSnapshot"]
 
 
 def ask(at, actor, message, key="", **fields):
@@ -51,7 +49,7 @@ class ActorBackupCase(node.NodeTest):
     def summary(self, at, *arguments):
         return json.loads(self.troupe(at, "-o", "json", *arguments).splitlines()[0])
 
-    def kill_after(self, method, count, at, *arguments, unknown=()):
+    def kill_after(self, method, count, at, *arguments):
         """Runs the CLI, and kills it when the node has handled that many calls of the method."""
         calls = []
 
@@ -61,7 +59,7 @@ class ActorBackupCase(node.NodeTest):
                 cli.kill()
                 cli.wait()
 
-        command = [node.CLI, "--endpoint=" + fencing_test.Relay(self, at, after, unknown).address, *arguments]
+        command = [node.CLI, "--endpoint=" + fencing_test.Relay(self, at, after).address, *arguments]
         cli = subprocess.Popen(command, env=node.clean_environment())
         self.addCleanup(cli.kill)
         self.assertEqual(cli.wait(node.DEADLINE), -9)

@@ -205,7 +205,7 @@ class BackupArchiveTest(node.NodeTest):
         systemd = " && ".join(shlex.join(shlex.split(line)) for line in re.findall("^ExecStart=(.*)", unit, re.M))
         job = (DEPLOY / "kubernetes/backup-cronjob.yaml").read_text()
         shell, script = re.search(r"command: \[(.*?)\]\s+args:\s+- \|\n(.*?) +env:", job, re.DOTALL).groups()
-        failing = Relay(self, self.source, unknown=["ReadShard", "ReadBucket"])
+        failing = Relay(self, self.source, unknown=["ReadShard"])
         for command in (["sh", "-c", systemd], [*shell.split(", "), textwrap.dedent(script)]):
             directory = pathlib.Path(self.directory, "archives-" + command[0])
             directory.mkdir()

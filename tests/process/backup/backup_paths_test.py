@@ -1,4 +1,4 @@
-"""A backup that reads each shard in one pass writes the same files as one that reads bucket by bucket."""
+"""A backup reads each shard in one pass, and an incremental one only the buckets that have changed."""
 
 import collections
 import os
@@ -13,7 +13,6 @@ import node
 
 from troupe.kv.v1 import backup_pb2, backup_pb2_grpc, kv_pb2
 
-ONE_PASS = ("OpenSnapshot", "ReadShard", "HashShard")
 MEGABYTE = 1 << 20
 
 
@@ -59,27 +58,21 @@ class BackupPathsTest(node.NodeTest):
         self.assertEqual(cli.returncode, 0, output)
         return output
 
-    def back_up(self, directory, unknown=()):
+    def back_up(self, directory):
         """Returns how often each RPC was called."""
         calls = []
-        self.troupe(fencing_test.Relay(self, self.n1, calls.append, unknown), "backup", directory)
+        self.troupe(fencing_test.Relay(self, self.n1, calls.append), "backup", directory)
         return collections.Counter(calls)
 
-    def test_both_paths_write_the_same_files(self):
+    def test_an_unchanged_cluster_rewrites_no_file(self):
         # The large values exceed what the CLI keeps in memory.
         self.start_with_keys(shards=64, megabytes=20)
-        by_bucket = pathlib.Path(self.directory, "by_bucket")
-        self.assertNotIn("ReadBucket", self.back_up(self.backup))
-        self.assertIn("ReadBucket", self.back_up(by_bucket, unknown=ONE_PASS))
-        self.assertEqual(files(self.backup).keys(), files(by_bucket).keys())
+        self.back_up(self.backup)
+        before = files(self.backup), listed_buckets(self.backup)
         self.assertIn("content_hash", listed_buckets(self.backup))
-        self.assertEqual(listed_buckets(self.backup), listed_buckets(by_bucket))
         self.assertIn("intact: 120 keys", self.troupe(self.n1, "backup", "verify", self.backup))
-
-        before = files(by_bucket)
-        self.assertGreater(self.back_up(by_bucket)["HashShard"], 0)
-        self.assertEqual(files(by_bucket), before)
-        self.assertEqual(listed_buckets(self.backup), listed_buckets(by_bucket))
+        self.assertGreater(self.back_up(self.backup)["HashShard"], 0)
+        self.assertEqual((files(self.backup), listed_buckets(self.backup)), before)
 
     def test_only_changed_buckets_are_transferred(self):
         self.start_with_keys(shards=1, megabytes=5)

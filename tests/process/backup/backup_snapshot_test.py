@@ -43,17 +43,6 @@ class FailingRelay(Relay):
         return grpc.unary_unary_rpc_method_handler(lambda _, context: context.abort(code, "a planted error"))
 
 
-class JoiningRelay(Relay):
-    """A node without snapshots, which reports the shards of `reported` and reads those of `to`."""
-
-    def __init__(self, test, to, reported):
-        self._reported = Relay(test, reported)
-        super().__init__(test, to, unknown=["OpenSnapshot"])
-
-    def service(self, details):
-        return super().service(details) if ".BackupService/" in details.method else self._reported.service(details)
-
-
 class BackupSnapshotTest(actor_backups.ActorBackupCase):
     def open_accounts(self, at):
         for key in ACCOUNTS:
@@ -151,17 +140,9 @@ class BackupSnapshotTest(actor_backups.ActorBackupCase):
         )
         self.assertEqual(first_buckets, second_buckets)
 
-    def test_the_summary_says_whether_a_backup_is_of_one_point_in_time(self):
+    def test_the_summary_says_that_a_backup_is_of_one_point_in_time(self):
         n1 = self.start_node("--shards=2")
         self.assertIn("; one point in time", self.troupe(n1, "backup", self.backup))
-        earlier_release = Relay(self, n1, unknown=["OpenSnapshot"])
-        self.assertIn("at different times", self.troupe(earlier_release, "backup", self.backup))
-        self.assertFalse(self.summary(earlier_release, "backup", self.backup)["point_in_time"])
-
-    def test_a_backup_without_a_snapshot_fails_if_too_few_shards_were_reported(self):
-        joining = JoiningRelay(self, self.start_node("--shards=4"), self.start_node("--shards=2", name="fewer"))
-        self.assertIn("more shards than the node reported", self.troupe(joining, "backup", self.backup, code=5))
-        self.assertFalse((self.backup / "MANIFEST").exists())
 
     def test_the_files_of_unchanged_actors_are_kept(self):
         n1 = self.start_node("--shards=4")

@@ -51,12 +51,10 @@ class BackupTest(node.NodeTest):
     def back_up_users(self):
         """A node with a key, a role, a user and a token, and its backup."""
         source, backup = self.back_up_one_key()
-        self.assertIn('"format":1', (backup / "MANIFEST").read_text(), "release 0.2 can restore it")
         for command in ("set a 1", "auth role add app --read=app/", "auth user add alice --role=app",
                         "auth token create alice"):
             self.troupe(source, *command.split())
         self.assertIn("with users and roles", self.troupe(source, "backup", backup))
-        self.assertIn('"format":2', (backup / "MANIFEST").read_text(), "release 0.2 refuses it")
         return source, backup
 
     def test_users_are_restored_into_a_cluster_with_other_shards(self):

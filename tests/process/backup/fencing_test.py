@@ -155,8 +155,6 @@ class FencingTest(node.NodeTest):
         restore_keys(source, [b"deleted"], HIGH)
         highest = source.kv.Delete(kv_pb2.DeleteRequest(key=b"deleted"), timeout=node.DEADLINE).revision
         self.assertIn("skipped 24 keys with a lease", self.troupe(source, "backup", self.backup).stdout)
-        # Release 0.2 restores whatever the files have.
-        self.assertIn('"format":1', (self.backup / "MANIFEST").read_text())
         stored = [backup_pb2.RestoreKeysRequest.FromString(path.read_bytes()) for path in self.backup.glob("*.keys")]
         self.assertEqual({key.key for file in stored for key in file.keys}, set(keys))
 
@@ -265,9 +263,6 @@ class FencingTest(node.NodeTest):
         self.assertIn("above %d at most" % 2**61, refused.stderr)
         self.troupe(n1, "restore", "--abandon")
         self.assertEqual(versions(n1), {})
-        earlier_release = Relay(self, n1, unknown=["RaiseRevisions"])
-        self.assertIn("cannot raise revisions", self.troupe(earlier_release, "restore", self.backup).stderr)
-        self.assertEqual(set(versions(n1)), {b"a"})
 
     def test_lease_and_history_rows_cannot_be_restored(self):
         service = backup_pb2_grpc.BackupServiceStub(self.start_node("--shards=1").channel)

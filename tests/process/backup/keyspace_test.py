@@ -218,6 +218,7 @@ class BackupTest(KeyspaceCase):
 
     def test_a_refused_replacement_discards_nothing(self):
         saved, replace = contents(self.client), ("restore", self.backup, "--keyspace=default", "--replace")
+        # This cluster is not finalized, so it refuses a backup of the newest format.
         self.unpack("keyspaces-12.tgz")
         old = self.node(data_dir="fixture/n1").start()
         self.assertIn("troupe upgrade finalize", self.troupe(old, *replace, code=REFUSED))
@@ -235,25 +236,19 @@ class BackupTest(KeyspaceCase):
             self.assertIn(first.name, self.troupe(self.source, *command.split(), self.backup, code=DAMAGED))
         self.troupe(self.source, "backup", self.backup)
         self.assertEqual(self.summary(self.source, "backup", "verify", self.backup)["keyspaces"], 2)
-        for name, format_, files in (("default", 6, 1), ("blue", 1, 0)):
+        for name, files in (("default", 1), ("blue", 0)):
             self.troupe(self.source, "keyspace", "delete", name)
             self.troupe(self.source, "backup", self.backup)
             self.assertFalse(first.exists())
-            self.assertEqual((self.manifest()["format"], len(list(self.backup.glob("*.rows")))), (format_, files))
+            self.assertEqual(len(list(self.backup.glob("*.rows"))), files)
 
-    def test_older_clients_and_clusters_are_refused(self):
+    def test_a_client_that_would_take_keyspaces_for_actors_is_refused(self):
         stub = backup_service(self.source)
         moment = stub.HoldShard(backup_pb2.HoldShardRequest(with_system_rows=True), node.DEADLINE).moment
         read = backup_pb2.ReadSystemRowsRequest(moment=moment)
-        self.assert_refused(Code.FAILED_PRECONDITION, stub.ReadSystemRows, read, says="use release 0.5")
+        self.assert_refused(Code.FAILED_PRECONDITION, stub.ReadSystemRows, read, says="set with_keyspaces")
         write = backup_pb2.RestoreActorRowsRequest(rows=[{"kind": 4, "key": b"h{red}", "version": 1}])
         self.assert_refused(Code.INVALID_ARGUMENT, stub.RestoreActorRows, write, says="LoadKeyspace")
-
-        self.unpack("11.tar.gz")
-        old = self.node(data_dir="fixture/n1").start()
-        for words in (("restore", self.backup, "--mix"), ("keyspace", "create", "a"), self.import_words([])):
-            self.assertIn("troupe upgrade finalize", self.troupe(old, *words, code=REFUSED))
-        self.assertEqual(self.keyspaces(old), {})
 
 
 class ImportTest(KeyspaceCase):

@@ -124,11 +124,6 @@ class RestoreSpaceTest(actor_backups.ActorBackupCase):
         self.assertIn("restored 1 key; kept 15", output)
         self.assertNotRegex(output, "waiting|not fit")
 
-    def test_an_older_node_reserves_nothing(self) -> None:
-        self.back_up(1)
-        output = self.troupe(Relay(self, self.target, unknown=("ReserveSpace",)), "restore", self.backup)
-        self.assertRegex(output, r"\AOK.*\n\Z")
-
 
 if __name__ == "__main__":
     claims.main()

@@ -1,11 +1,9 @@
 """A restore keeps existing keys, reports what it did, and is recorded in the cluster."""
 
 import json
-import os
 import queue
 import re
 import subprocess
-import tarfile
 import types
 
 import actor_backups
@@ -180,25 +178,6 @@ class RestoreTest(actor_backups.ActorBackupCase):
 
         self.back_up_twice()
         self.assertEqual(self.counts(self.target_with(twice)), (1500, 0, 0))
-
-    def test_live_keys_are_kept_through_a_node_of_release_0_4(self):
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/release-0.4.tar.gz")) as files:
-            files.extractall(os.path.join(self.directory, "older"))
-        self.target = self.node(data_dir="older/n1").start()
-        older = self.target_with(lambda forward, request: forward(backup_pb2.RestoreKeysRequest(keys=request.keys)))
-        restore_keys(self.source, [b"key/%d" % i for i in range(100)], 1 << 40)
-        self.troupe(self.source, "backup", self.backup)
-        self.troupe(self.target, "mset", "key/7", "live", "key/70", "live")
-        said = self.troupe(older, "restore", self.backup, "--again", "--endpoints-only")
-        self.assertEqual([self.troupe(self.target, "get", key) for key in ("key/7", "key/70")], ["live\n"] * 2)
-        self.assertIn("restored 98 keys; kept 2 existing keys, of which 2 differ", said)
-        self.troupe(self.target, "del", "key/7")
-        self.assertEqual(self.counts(older, "--again", "--endpoints-only"), (1, 99, 1))
-
-    def test_an_empty_cluster_is_restored_through_a_node_that_counts_nothing(self):
-        self.back_up_twice()
-        older = self.target_with(lambda forward, request: forward(backup_pb2.RestoreKeysRequest(keys=request.keys)))
-        self.assertRegex(self.troupe(older, "restore", self.backup), r"\AOK  restored 1,500 keys, .*\n\Z")
 
     def test_skipping_actors_does_not_finish_a_restore_that_has_written_some(self):
         self.troupe(self.source, "ask", "counter:a", "Add", '{"n":1}')

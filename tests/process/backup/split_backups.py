@@ -30,7 +30,7 @@ def split(at, more=1):
 class SplittingRelay(Relay):
     """Splits shards after the first call of each of these methods. No call is answered meanwhile."""
 
-    def __init__(self, test, to, *methods, more=1, unknown=()):
+    def __init__(self, test, to, *methods, more=1):
         self.calls = []
         lock = threading.Lock()
 
@@ -40,7 +40,7 @@ class SplittingRelay(Relay):
                 if method in methods and self.calls.count(method) == 1:
                     split(to, more)
 
-        super().__init__(test, to, after, unknown)
+        super().__init__(test, to, after)
 
 
 class SplitBackupCase(actor_backups.ActorBackupCase):

@@ -196,7 +196,8 @@ class OperationsTest(CounterCliTest):
         requests = queue.SimpleQueue()
         self.addCleanup(requests.put, None)
         cart = {"name": "cart", "durable": True, "methods": [{"name": "put"}, {"name": "fail"}]}
-        requests.put(host_pb2.HostRequest(open={"client": "w1", "types": [{**cart, "retry": {"max_attempts": 1}}]}))
+        types = [{**cart, "retry": {"max_attempts": 1}}]
+        requests.put(host_pb2.HostRequest(open={"concurrency": 64, "client": "w1", "types": types}))
         stream = host_pb2_grpc.HostServiceStub(at.channel).Host(iter(requests.get, None))
         node.wait_until("the worker is accepted", lambda: next(stream).opened)
 

@@ -72,7 +72,8 @@ class Stream:
 
 def host(at: node.Node) -> Stream:
     types = [{"name": "tally", "durable": True, "methods": [{"name": "add"}]}]
-    return Stream(host_pb2_grpc.HostServiceStub(at.channel).Host, host_pb2.HostRequest(open={"types": types}))
+    first = host_pb2.HostRequest(open={"concurrency": 64, "types": types})
+    return Stream(host_pb2_grpc.HostServiceStub(at.channel).Host, first)
 
 
 def work(at: node.Node) -> Stream:

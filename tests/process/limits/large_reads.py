@@ -83,7 +83,7 @@ class LargeReads:
         state, message = (json.dumps("x" * size) for size in (850_000, 500_000))
         requests = queue.Queue()
         declared = {"name": "large", "durable": True, "methods": [{"name": "run"}]}
-        requests.put(host_pb2.HostRequest(open={"types": [declared]}))
+        requests.put(host_pb2.HostRequest(open={"concurrency": 64, "types": [declared]}))
         worker = host_pb2_grpc.HostServiceStub(self.channel).Host(iter(requests.get, None), timeout=3 * DEADLINE)
         next(response for response in worker if response.opened)
         invocations = (each for response in worker for each in response.invocations)
@@ -110,10 +110,9 @@ class LargeReads:
         yield "Txn gets", Rpc(KV + "Txn", success=[{"get": {"key": self.MANY[0]}}] * 16)
         yield "List", Rpc(KV + "List", prefix=b"large/")
         yield "Watch", Rpc("kv.v1.WatchService/Watch", key=b"large", prefix=True, initial_state=True)
-        for method in ("ReadShard", "HashShard", "ReadSystemRows", "ReadBucket"):
+        for method in ("ReadShard", "HashShard", "ReadSystemRows"):
             held = self.call(BACKUP + "HoldShard", shard=self.shard, with_system_rows=True)
-            place = {"bucket": held.first_bucket} if method == "ReadBucket" else {"shard": self.shard}
-            yield method, Rpc(BACKUP + method, moment=held.moment, **place)
+            yield method, Rpc(BACKUP + method, moment=held.moment, shard=self.shard)
         for method in ("DescribeActor", "GetActorStatus", "ReadEvents", "ListDeadLetters"):
             yield f"{method} large", Rpc(ACTORS + method, actor="large:a")
         yield "ListDeadLetters of a type", Rpc(ACTORS + "ListDeadLetters", type="large")

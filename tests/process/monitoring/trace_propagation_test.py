@@ -122,7 +122,8 @@ class TracePropagationTest(node.NodeTest):
 
     def test_a_turn_and_its_sends_have_the_tracestate_until_a_restart(self):
         def host() -> tuple[Callable, Iterator]:
-            first = host_pb2.HostRequest(open={"types": [{"name": "w", "durable": True, "methods": [{"name": "m"}]}]})
+            types = [{"name": "w", "durable": True, "methods": [{"name": "m"}]}]
+            first = host_pb2.HostRequest(open={"concurrency": 64, "types": types})
             return self.open_stream(host_pb2_grpc.HostServiceStub(self.n1.channel).Host, first, "invocations")
 
         def next_turn(actor: str, tracestate: str) -> int:

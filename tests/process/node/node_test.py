@@ -453,7 +453,7 @@ class StopTest(ProcessTest):
     def test_an_ask_that_waits_for_a_worker_ends_as_not_delivered(self) -> None:
         n1 = self.start_node("--shards=1")
         requests: queue.Queue[host_pb2.HostRequest | None] = queue.Queue()
-        requests.put(host_pb2.HostRequest(open={"types": [
+        requests.put(host_pb2.HostRequest(open={"concurrency": 64, "types": [
             {"name": "tally", "durable": True, "methods": [{"name": "add"}]}]}))
         worker = host_pb2_grpc.HostServiceStub(n1.channel).Host(iter(requests.get, None), timeout=node.DEADLINE)
         self.assertTrue(next(worker).opened)

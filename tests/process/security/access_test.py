@@ -87,7 +87,7 @@ class AccessTest(tls_cluster.TlsTest):
     def test_every_rpc_is_denied_unless_a_rule_allows_it(self):
         n1 = self.start_tls_node("--shards=2")
         paths = methods_of(n1.channel) | INTERNAL
-        for method in ("ReadBucket", "PauseDelivery", "ResumeDelivery", "RestoreActorRows", "TrackActorRestore"):
+        for method in ("ReadShard", "RestoreActorRows", "TrackActorRestore"):
             self.assertIn("/troupe.kv.v1.BackupService/" + method, paths)
 
         def served(channel, denial):

@@ -83,9 +83,8 @@ def working(pool):
 
 
 def hosting(*types):
-    return host_pb2.HostRequest(
-        open={"types": [{"name": name, "durable": True, "methods": [{"name": "run"}]} for name in types]}
-    )
+    declared = [{"name": name, "durable": True, "methods": [{"name": "run"}]} for name in types]
+    return host_pb2.HostRequest(open={"concurrency": 64, "types": declared})
 
 
 def appending(topic, **fields):

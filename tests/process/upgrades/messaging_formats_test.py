@@ -3,14 +3,12 @@
 import base64
 import json
 import os
-import queue
 import tarfile
 
 import claims
 import cli_jobs
 import node
 from cli_jobs import NO
-from troupe.actor.v1 import actor_pb2, actor_pb2_grpc, host_pb2, host_pb2_grpc
 from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
 
 
@@ -85,42 +83,6 @@ class SharedEventRowsTest(MessagingFormatsTest):
         self.n1.data_dir = str(self.path / "older" / "n1")
         self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
         self.cli("restore", str(self.fixture / "backup"), code=5, says="durable topics that need cluster version 11")
-
-
-class BackupFormatTest(cli_jobs.CliJobsTest):
-    def test_a_new_form_of_schedule_needs_format_4_and_the_id_of_a_queued_message_format_5(self):
-        def declaring(name):
-            return {"name": name, "durable": True, "methods": [{"name": "run"}]}
-
-        requests = queue.Queue()
-        self.addCleanup(requests.put, None)
-        requests.put(host_pb2.HostRequest(open={"types": [declaring("job"), declaring("idle")]}))
-        worker = host_pb2_grpc.HostServiceStub(self.n1.channel).Host(iter(requests.get, None), timeout=node.DEADLINE)
-        self.assertTrue(next(response for response in worker if response.opened).accepts_requests)
-        # The turns of `idle` never end, so its messages stay queued.
-        invocations = (each for response in worker for each in response.invocations if each.actor == "job:1")
-        actors = actor_pb2_grpc.ActorServiceStub(self.n1.channel)
-
-        def reminding(cron):
-            return {"reminders": [{"name": "r", "method": "run", "cron": cron}]}
-
-        def sending(**fields):
-            return {"sends": [{"actor": "idle:1", "method": "run", **fields}], "reminders": [{"name": "r"}]}
-
-        turns = [
-            (reminding("*/5 0 29 2 *"), 3),
-            (reminding("0/5 0 29 2 *"), 4),
-            (reminding("@yearly"), 4),
-            (sending(), 5),
-            (sending(reply_method="run"), 5),
-        ]
-        for number, (turn, expected) in enumerate(turns):
-            call = actors.Ask.future(actor_pb2.Call(actor="job:1", message="run"), timeout=node.DEADLINE)
-            requests.put(host_pb2.HostRequest(results=[{"id": next(invocations).id, "turns": [turn]}]))
-            call.result()
-            backup = self.path / f"backup-{number}"
-            self.cli("backup", str(backup))
-            self.assertEqual(json.loads((backup / "MANIFEST").read_text().splitlines()[0])["format"], expected, turn)
 
 
 class DataRowsTest(SharedEventRowsTest):

@@ -78,20 +78,6 @@ TEST_F(ActorDeletionTest, DeletionRemovesAllDataAndKeepsWhatPreventsDuplicates) 
   EXPECT_EQ(CountRows(durable::ActorKeys("probe:a").Head()), 0U);
 }
 
-using Version11ActorDeletionTest = WithoutOverflow<ActorDeletionTest>;
-
-TEST_F(Version11ActorDeletionTest, WhatADeletedActorHasSentIsStillDelivered) {
-  world_.broken = true;
-  Tell(ActCall("probe:full", "fragile: true retry_after_ms: 5000"));
-  SendFragile("probe:full", kMaxQueueMessages - 1);
-  Act("probe:a", "append: 'a' sends { actor: 'probe:full' act { append: 'before' } }");
-  EXPECT_TRUE(Delete("probe:a").value());
-  Act("probe:a", "sends { actor: 'probe:full' act { append: 'after' } }");
-  ASSERT_EQ(Head("probe:a").outbox().size(), 2U);
-  world_.broken = false;
-  EXPECT_TRUE(cluster_.Eventually([&] { return Stored("probe:full").ends_with("x,before,after"); }));
-}
-
 TEST_F(ActorDeletionTest, ATurnInFlightDoesNotBringADeletedActorBack) {
   const FakeWorker& worker = Connect("n2", R"(concurrency: 4 types { name: "tally" durable: true
       methods { name: "add" } methods { name: "sleep" } methods { name: "get" read_only: true } })");

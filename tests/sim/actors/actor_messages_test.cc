@@ -13,7 +13,6 @@
 #include "durable/actors/owner/tell_sender.h"
 #include "durable/actors/patterns/saga.h"
 #include "durable/actors/virtual_runtime.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "tests/sim/actors/worker_fixture.h"
 
 TROUPE_REPLY(troupe::test::probe::Errand, troupe::SagaStatus);
@@ -360,35 +359,6 @@ TEST_F(ActorMessagesTest, EachRequestHasOneOutcomeAndNoTellComesTwiceWhileNodesA
   EXPECT_GT(told, calls.size() / 2);
   EXPECT_EQ(Runs("failed"), 0U);
   EXPECT_EQ(CountRows("x"), 0U);
-}
-
-class ActorMessagesUpgradeTest : public ActorMessagesTest {
- protected:
-  ActorMessagesUpgradeTest() { cluster_.founding_format = kActorsVersion; }
-};
-
-TEST_F(ActorMessagesUpgradeTest, WhatRelease03WouldMisreadWaitsForTheUpgrade) {
-  const auto remind = [](const std::string& schedule) { return "reminders { name: 'r' cron: '" + schedule + "' }"; };
-  const std::vector<actor::v1::Call> calls = {MethodCall("clerk:a", "script", RequestOf("clerk:b", "get", "")),
-                                              MethodCall("clerk:a", "script", TellOf("visitor:b", "told")),
-                                              ActCall("probe:a", ActTellOf("visitor:b", "told")),
-                                              ActCall("probe:a", "sends { actor: 'clerk:b' method: 'get' tag: 1 }"),
-                                              ActCall("probe:a", remind("@daily")),
-                                              ActCall("probe:a", remind("1,0/5 * * * *"))};
-  for (const actor::v1::Call& call : calls) EXPECT_EQ(Ask(call), "UPGRADE_NEEDED MAYBE_DELIVERED");
-  EXPECT_EQ(Act("probe:a", "append: 'a' passivate: true sends { actor: 'clerk:b' method: 'add' json: '1' }" +
-                               remind("*/5 1-9/2 * * *")),
-            "a");
-  EXPECT_FALSE(workers_[0]->accepts_requests);
-  ASSERT_TRUE(cluster_.Eventually([&] {
-    Pending<cluster::v1::Upgrade> upgrade;
-    cluster_.node("n1")->placement_service().FinalizeUpgrade({}, ActorCluster::kTimeout, ActorCluster::Into(upgrade));
-    return cluster_.Await(upgrade).ok();
-  }));
-  cluster_.RunFor(Seconds(2));
-  EXPECT_TRUE(workers_[0]->accepts_requests);
-  for (const actor::v1::Call& call : calls) EXPECT_TRUE(cluster_.Await(Begin(call)).ok());
-  EXPECT_EQ(AwaitNotes(1), Strings{R"(clerk:b {"context":null,"reply":1})"});
 }
 
 }  // namespace

@@ -10,7 +10,6 @@
 #include "durable/actors/inspect/actor_inspector.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/system_rows.h"
 #include "tests/sim/actors/operations_fixture.h"
 
@@ -261,36 +260,6 @@ TEST_F(ActorOperationsTest, BadRequestsChangeNothing) {
   both.set_actor("probe:a");
   EXPECT_EQ(Inspect(&ActorInspector::ListDeadLetters, both).status().code(), StatusCode::kInvalidArgument);
   EXPECT_EQ(CountRows(""), 0U);
-}
-
-class ActorOperationsUpgradeTest : public ActorOperationsTest {
- protected:
-  ActorOperationsUpgradeTest() { cluster_.founding_format = kActorsVersion; }
-};
-
-TEST_F(ActorOperationsUpgradeTest, ADeclarationIsStoredOnceTheUpgradeIsFinalized) {
-  KillWorker(Connect("n2"));
-  EXPECT_EQ(Type("tally").messages_size(), 3);
-  EXPECT_EQ(Tell(MethodCall("tally:a", "add", "1")), "accepted");
-  EXPECT_EQ(AwaitCounts("tally", "1 0 0"), "1 0 0");
-  EXPECT_THAT(std::string(Delete("tally:a").status().message()), HasSubstr("upgrade finalize"));
-  EXPECT_THAT(std::string(Forget("tally").status().message()), HasSubstr("upgrade finalize"));
-  EXPECT_THAT(Inspect(&ActorInspector::ReplayDeadLetters, SkipOf("tally:a", 1)).status().ToString(),
-              HasSubstr("upgrade finalize"));
-  EXPECT_THAT(cluster_.Keys(SystemKind::kActorType).value(), IsEmpty());
-
-  ASSERT_TRUE(cluster_.Eventually([&] {
-    Pending<cluster::v1::Upgrade> upgrade;
-    cluster_.AnyNode().placement_service().FinalizeUpgrade({}, ActorCluster::kTimeout, ActorCluster::Into(upgrade));
-    return cluster_.Await(upgrade).ok();
-  }));
-  cluster_.RunFor(Seconds(10));
-  EXPECT_EQ(cluster_.Keys(SystemKind::kActorType).value().size(), 1U);
-  EXPECT_EQ(Type("tally").messages_size(), 3);
-  EXPECT_TRUE(Delete("tally:a").value());
-  EXPECT_TRUE(Forget("tally").value());
-  cluster_.RunFor(Seconds(5));
-  EXPECT_EQ(Tell(MethodCall("tally:a", "add", "1")), "UNKNOWN_ACTOR NOT_DELIVERED");
 }
 
 }  // namespace

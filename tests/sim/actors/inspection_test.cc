@@ -14,7 +14,6 @@
 #include "durable/actors/virtual_runtime.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "tests/sim/harness/sim_cluster.h"
 #include "tests/sim/inspection_test.pb.h"
 
@@ -336,24 +335,21 @@ TEST_F(InspectionTest, StoredDataIsShownWithoutALiveHostAndForASuspendedActor) {
   EXPECT_EQ(diary.inbox().size(), 1);
 }
 
-TEST_F(InspectionTest, AFailingInboxAndTheOutboxBehindItAreShown) {
-  cluster_.founding_format = kTransactionsVersion;  // later, the inbox would overflow
+TEST_F(InspectionTest, AFailingInboxIsShown) {
   settings_.rejects_notes = true;
   StartCluster();
   Forward forward;
   forward.set_to("diary:b");
-  forward.set_count(350);
+  forward.set_count(100);
   for (int i = 0; i < 5; ++i) {
     ASSERT_EQ(Ask("diary:a", forward).status(), absl::OkStatus());
     RunFor(absl::Seconds(1));
   }
-  const api::QueueInfo inbox = Describe("diary:b").value().inbox(), outbox = Describe("diary:a").value().outbox();
-  EXPECT_EQ(inbox.size() + outbox.size(), 5 * 350);
+  const api::QueueInfo inbox = Describe("diary:b").value().inbox();
+  EXPECT_EQ(inbox.size(), 5 * 100);
   EXPECT_EQ(inbox.failures(), 4);
   EXPECT_THAT(inbox.last_error(), HasSubstr("no ink"));
-  EXPECT_GT(outbox.size(), 0);
-  EXPECT_GE(outbox.oldest_age_ms(), 1000);
-  EXPECT_GT(inbox.oldest_age_ms(), outbox.oldest_age_ms());
+  EXPECT_GE(inbox.oldest_age_ms(), 4000);
   RunFor(kAllAttempts);
   EXPECT_EQ(Letters("diary:b").value().dead_letters(0).sender(), "diary:a");
 }
@@ -398,14 +394,6 @@ TEST_F(InspectionTest, AMalformedNameOrAnUnknownTypeIsRejected) {
       EXPECT_EQ(status.code(), code) << name << ": " << status;
     }
   }
-}
-
-TEST_F(InspectionTest, AnOlderClusterVersionIsNamedAsTheCause) {
-  cluster_.founding_format = kActorsVersion - 1;
-  StartCluster();
-  const absl::Status status = Describe("diary:a").status();
-  EXPECT_EQ(status.code(), StatusCode::kFailedPrecondition);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("upgrade finalize"));
 }
 
 }  // namespace

@@ -71,18 +71,6 @@ TEST_F(OverflowTest, ActorsThatAnswerEachOtherFinishAndRunEachHandlerOnce) {
   EXPECT_EQ(Runs("booked"), 240U);
 }
 
-using OverflowUpgradeTest = WithoutOverflow<OverflowTest>;
-
-TEST_F(OverflowUpgradeTest, ADeadlockLosesNoMessageAndEndsWithTheUpgrade) {
-  Order();
-  cluster_.RunFor(absl::Minutes(11));
-  ASSERT_TRUE(Head("probe:shop").inbox().blocked());
-  EXPECT_LT(Runs("order"), 24U);
-  cluster_.node("n1")->placement_service().FinalizeUpgrade({}, ActorCluster::kTimeout, [](const auto&) {});
-  Drain();
-  EXPECT_EQ(Stored("probe:ledger"), absl::StrJoin(std::vector<std::string>(240, "booked"), ","));
-}
-
 TEST_F(OverflowTest, MessagesTicksAndAsksKeepTheirOrderThroughARestart) {
   Block("probe:b");
   std::vector<std::string> expected;
@@ -124,6 +112,21 @@ TEST_F(OverflowTest, AnActorWhoseInboxOverflowsWithItsOwnRequestsCanBeDeleted) {
   EXPECT_EQ(Runs("wrong"), 0U);
 }
 
+TEST_F(OverflowTest, ADeletionDropsTheNextStepThatAJobHasSentToItself) {
+  // The flooded inbox keeps that step in the outbox.
+  Block("probe:a");
+  ActAndDeliver("probe:client", Sends("probe:filler", 11, Sends("probe:a", kMaxTurnRows)));
+  ASSERT_TRUE(cluster_.Eventually([&] { return durable::IsFlooded(Head("probe:a"), kLimit); }));
+  ActAndDeliver("probe:a", Sends("probe:a", 1, "append: 'old'") + Sends("probe:b", 1, "append: 'sent'"));
+  ASSERT_EQ(Head("probe:a").outbox().size(), 1U);
+  EXPECT_EQ(Delete("probe:a"), absl::OkStatus());
+  ActAndDeliver("probe:a", Sends("probe:a", 1, "append: 'new'"));
+  Restart();
+  Drain();
+  EXPECT_EQ(Stored("probe:a"), "new");
+  EXPECT_EQ(Stored("probe:b"), "sent");
+}
+
 TEST_F(OverflowTest, ARunawaySenderIsStoppedAndItsTargetCanBeDeleted) {
   Block("probe:b");
   ActAndDeliver("probe:client", Sends("probe:a", 14, Sends("probe:b", kMaxTurnRows)));
@@ -132,6 +135,11 @@ TEST_F(OverflowTest, ARunawaySenderIsStoppedAndItsTargetCanBeDeleted) {
   EXPECT_EQ(std::ranges::count(Warnings(), R"(the inbox of "probe:b" is flooded)"), 1);
   EXPECT_TRUE(Head("probe:a").inbox().blocked());
   EXPECT_NE(Head("probe:a").inbox().error().find("the inbox of probe:b is flooded"), std::string::npos);
+  actor::v1::DescribeActorRequest describe;
+  describe.set_actor("probe:a");
+  const actor::v1::QueueInfo outbox = Inspect(&ActorInspector::DescribeActor, describe).value().outbox();
+  EXPECT_GT(outbox.size(), 0U);
+  EXPECT_GE(outbox.oldest_age_ms(), 1000U);
   EXPECT_EQ(Delete("probe:b"), absl::OkStatus());
   Drain();
 }

@@ -72,13 +72,6 @@ class ProbeFixture : public ::testing::Test {
   ActorCluster cluster_{/*seed=*/1};
 };
 
-// At cluster version 11, a full inbox refuses other actors too, so their messages stay in their outboxes.
-template <typename Fixture>
-class WithoutOverflow : public Fixture {
- protected:
-  WithoutOverflow() { this->cluster_.founding_format = kTransactionsVersion; }
-};
-
 }  // namespace troupe::sim
 
 #endif  // TROUPE_TESTS_SIM_ACTORS_PROBE_FIXTURE_H_

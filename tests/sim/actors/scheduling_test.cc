@@ -261,7 +261,8 @@ TEST_F(SchedulingTest, ABatchThatANestedAskHasOvertakenKeepsItsPlace) {
   durable::pb::TurnBatch batch;
   batch.set_actor("job:overtaken");
   batch.set_durable(true);
-  batch.set_movable(true);
+  batch.set_shard(cluster_.ShardOf(batch.actor()));
+  batch.set_term(UINT64_MAX);  // so that no leader counts as a later owner
   batch.set_crashes(1);
   batch.mutable_load();
   const auto run = [&] {

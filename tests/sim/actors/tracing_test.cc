@@ -87,11 +87,7 @@ TEST(TracedWriteTest, ItsLogEntryHasNoContext) {
 
 TEST_F(TracingTest, ATraceFollowsARequestThroughTheOutboxAndAFailover) {
   // The request stays in the outbox until its sender's node is dead.
-  durable::pb::OwnerCall pause;
-  pause.set_kind(durable::pb::OwnerCall::PAUSE);
-  pause.set_shard(cluster_.ShardOf(target_));
-  pause.set_pause_ms(1000);
-  ASSERT_TRUE(cluster_.Route(pause).ok());
+  cluster_.network().CutLane(owner_ + ":7101", target_owner_ + ":7101", Lane::kActors);
   SpanTree trace;
   ASSERT_EQ(Ask(WithContext(ActCall("probe:a", RequestToTarget()), trace.traceparent())), "a");
 

@@ -7,6 +7,8 @@
 #include "absl/strings/str_join.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/owner/due_window.h"
+#include "durable/actors/owner/owner_table.h"
+#include "durable/actors/virtual_runtime.h"
 #include "tests/sim/actors/probe_fixture.h"
 
 namespace troupe::sim {
@@ -24,16 +26,9 @@ std::string SendOf(const std::string& actor, const std::string& append) {
 
 class QueueTest : public ProbeFixture {
  protected:
-  void SetUp() override { Start(); }
+  static constexpr size_t kSmallLimit = 4;
 
-  absl::Status Gate(OwnerCall::Kind kind, const std::string& actor, Duration pause = kMaxDeliveryPause) {
-    OwnerCall call;
-    call.set_kind(kind);
-    call.set_shard(cluster_.ShardOf(actor));
-    call.set_number(7);
-    call.set_pause_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(pause)));
-    return cluster_.Route(call).status();
-  }
+  void SetUp() override { Start(); }
 
   // The actor keeps its inbox, and handles nothing.
   void Suspend(const std::string& actor) {
@@ -41,6 +36,21 @@ class QueueTest : public ProbeFixture {
     Act(actor, "state_padding: 1");
     world_.schema_version = 1;
     RestartAll();
+  }
+  // Suspends the actor, and fills its inbox until it refuses other actors, whose messages then stay in their outboxes.
+  // All queues get kSmallLimit, so that this takes few messages.
+  void Flood(const std::string& actor) {
+    Suspend(actor);
+    for (const char* node : {"n1", "n2", "n3"}) {
+      cluster_.Kill(node);
+      cluster_.Start(node);
+      cluster_.node(node)->virtual_actors().owners().set_queue_limit(kSmallLimit);
+    }
+    Start();
+    const std::string turn = Repeated(StrCat("sends { actor: '", actor, "' } "), kMaxTurnRows);
+    const size_t turns = kOverflowMessagesFactor * kSmallLimit / kMaxTurnRows + 1;
+    ASSERT_EQ(Act("probe:client", Repeated(StrCat("sends { actor: 'probe:filler' act { ", turn, "} } "), turns)), "");
+    ASSERT_TRUE(cluster_.Eventually([&] { return durable::IsFlooded(Head(actor), kSmallLimit); }));
   }
 };
 
@@ -141,29 +151,19 @@ TEST_F(QueueTest, ARequestGetsItsReplyOrErrorAndNeverBecomesADeadLetter) {
   EXPECT_EQ(CountRows("x"), 0U);
 }
 
-using Version11QueueTest = WithoutOverflow<QueueTest>;
-
-TEST_F(Version11QueueTest, FullQueuesPushBackAndThenDrainInOrder) {
-  constexpr size_t kPerTurn = 128;
-  Suspend("probe:b");
+TEST_F(QueueTest, FullQueuesPushBackAndThenDrainInOrder) {
+  Flood("probe:b");
   std::vector<std::string> sent;
-  const auto send_more = [&] {
-    std::string act = "append: 'turn' ";
-    for (size_t i = 0; i < kPerTurn; ++i) act += SendOf("probe:b", StrCat(sent.size() + i));
-    return Act("probe:a", act);
-  };
-  while (sent.size() < 2 * kMaxQueueMessages) {
-    ASSERT_TRUE(send_more().starts_with("turn")) << last_error_;
-    for (size_t i = 0; i < kPerTurn; ++i) sent.push_back(StrCat(sent.size()));
-    cluster_.RunFor(Milliseconds(500));
-  }
+  std::string act = "append: 'turn' ";
+  for (size_t i = 0; i < kSmallLimit; ++i) act += SendOf("probe:b", sent.emplace_back(StrCat(i)));
+  ASSERT_EQ(Act("probe:a", act), "turn") << last_error_;
+  cluster_.RunFor(Milliseconds(500));
   const std::string state = Stored("probe:a");
-  EXPECT_EQ(send_more(), "OVERLOADED MAYBE_DELIVERED");
+  EXPECT_EQ(Act("probe:a", act), "OVERLOADED MAYBE_DELIVERED");
   EXPECT_TRUE(LastErrorSays("the outbox of probe:a is full")) << last_error_;
   EXPECT_EQ(Read("probe:a"), state);
   EXPECT_EQ(Tell(ActCall("probe:b", "append: 'rejected'")), "MAILBOX_FULL NOT_DELIVERED");
-  EXPECT_EQ(Head("probe:b").inbox().size(), kMaxQueueMessages);
-  EXPECT_EQ(Head("probe:a").outbox().size(), kMaxQueueMessages);
+  EXPECT_EQ(Head("probe:a").outbox().size(), kSmallLimit);
 
   // A message from the inbox waits for space, and does not fail.
   EXPECT_EQ(Tell(ActCall("probe:a", SendOf("probe:b", "last"))), "accepted");
@@ -171,14 +171,27 @@ TEST_F(Version11QueueTest, FullQueuesPushBackAndThenDrainInOrder) {
   sent.emplace_back("last");
   world_.schema_version = 2;
   const std::string all = absl::StrJoin(sent, ",");
-  EXPECT_TRUE(AwaitStored("probe:b", all) == all);
-  EXPECT_EQ(CountRows("q") + CountRows("x"), 0U);
+  EXPECT_TRUE(cluster_.Eventually([&] { return Stored("probe:b") == all; }, Minutes(5))) << Stored("probe:b");
+  EXPECT_TRUE(cluster_.Eventually([&] { return CountRows("q") + CountRows("x") == 0; }));
+}
+
+TEST_F(QueueTest, WhatADeletedActorHasSentIsStillDelivered) {
+  Flood("probe:full");
+  Act("probe:a", "append: 'a' " + SendOf("probe:full", "before"));
+  OwnerCall deletion;
+  deletion.set_kind(OwnerCall::DELETE);
+  deletion.mutable_call()->set_actor("probe:a");
+  ASSERT_EQ(cluster_.Route(deletion).status(), absl::OkStatus());
+  Act("probe:a", SendOf("probe:full", "after"));
+  ASSERT_EQ(Head("probe:a").outbox().size(), 2U);
+  world_.schema_version = 2;
+  EXPECT_TRUE(cluster_.Eventually([&] { return Stored("probe:full") == "before,after"; }, Minutes(5)));
 }
 
 TEST_F(QueueTest, ATargetThatRefusesDelaysNoOther) {
   const auto elsewhere = [&](const auto& actor) { return cluster_.ShardOf(actor) != cluster_.ShardOf("probe:b"); };
   const std::string other = FindActor("probe", elsewhere);
-  ASSERT_TRUE(Gate(OwnerCall::PAUSE, "probe:b").ok());
+  Flood("probe:b");
   Act("probe:a", SendOf("probe:b", "b") + SendOf(other, "1"));
   Act("probe:a", SendOf(other, "2"));
   cluster_.RunFor(Seconds(1));
@@ -223,29 +236,6 @@ TEST_F(QueueTest, AMessageWaitsForAnUnknownTypeAsLongAsItsRetryPolicyAllows) {
   EXPECT_EQ(Head("probe:a").dead_letters(), 1U);
 }
 
-TEST_F(QueueTest, APauseHoldsDeliveriesButNoCalls) {
-  ASSERT_TRUE(Gate(OwnerCall::PAUSE, "probe:b").ok());
-  Act("probe:a", SendOf("probe:b", "sent"));
-  cluster_.RunFor(Seconds(5));
-  EXPECT_EQ(Tell(ActCall("probe:b", "append: 'told'")), "accepted");
-  EXPECT_EQ(Read("probe:b"), "told");
-  EXPECT_TRUE(Gate(OwnerCall::RESUME, "probe:b").ok());
-  EXPECT_EQ(AwaitStored("probe:b", "told,sent"), "told,sent");
-}
-
-TEST_F(QueueTest, APauseThatExpiresOrLosesItsLeaderCannotBeResumed) {
-  ASSERT_TRUE(Gate(OwnerCall::PAUSE, "probe:b", Seconds(1)).ok());
-  Act("probe:a", SendOf("probe:b", "1"));
-  EXPECT_EQ(AwaitStored("probe:b", "1"), "1");
-  EXPECT_TRUE(absl::IsAborted(Gate(OwnerCall::RESUME, "probe:b")));
-
-  ASSERT_TRUE(Gate(OwnerCall::PAUSE, "probe:b").ok());
-  Act("probe:a", SendOf("probe:b", "2"));
-  cluster_.Kill(cluster_.OwnerOf("probe:b"));
-  EXPECT_TRUE(absl::IsAborted(Gate(OwnerCall::RESUME, "probe:b")));
-  EXPECT_EQ(AwaitStored("probe:b", "1,2"), "1,2");
-}
-
 TEST_F(QueueTest, AClearedActorLeavesNoRowsAndItsNextLifeIsHeard) {
   Act("probe:a", "append: 'a' " + Repeated(SendOf("probe:b", "old"), 3));
   const actor::v1::Call clear = WithId(ActCall("probe:a", "append: 'clear' clear: true"), 1);
@@ -262,14 +252,12 @@ TEST_F(QueueTest, AClearedActorLeavesNoRowsAndItsNextLifeIsHeard) {
   EXPECT_EQ(AwaitStored("probe:b", "old,old,old,new"), "old,old,old,new");
 }
 
-TEST_F(Version11QueueTest, ARestoredMarkExpiresUnlessItsSenderMayRepeatAMessage) {
+TEST_F(QueueTest, ARestoredMarkExpiresUnlessItsSenderMayRepeatAMessage) {
   const durable::ActorKeys target("probe:b");
   for (const char* sender : {"probe:done", "probe:stuck"}) Act(sender, SendOf("probe:b", "m"));
   ASSERT_EQ(AwaitStored("probe:b", "m,m"), "m,m");
-  // This sender still has a message that is older than the mark, for a target whose inbox is full.
-  Suspend("probe:full");
-  for (int i = 0; i < 4; ++i) Act("probe:filler", Repeated("sends { actor: 'probe:full' }", kMaxQueueMessages / 4));
-  ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:full").inbox().size() == kMaxQueueMessages; }));
+  // This sender still has a message that is older than the mark, for a target whose inbox is flooded.
+  Flood("probe:full");
   Act("probe:stuck", SendOf("probe:full", "m") + SendOf("probe:b", "m"));
   ASSERT_EQ(AwaitStored("probe:b", "m,m,m"), "m,m,m");
   for (const char* sender : {"probe:done", "probe:stuck"}) StampAsRestored(target.Mark(sender));

@@ -23,7 +23,6 @@ using Replies = std::vector<Pending<actor::v1::Reply>>;
 
 constexpr char kNewMethod[] = "methods { name: 'new' }";
 
-// A concurrency of 0 is that of release 0.3.
 std::string Job(const std::string& options = "", int concurrency = 64, bool durable = true) {
   return StrCat("client: 'w1' concurrency: ", concurrency, " types { name: 'job' durable: ", durable ? "true" : "false",
                 R"( methods { name: "add" } methods { name: "get" read_only: true } methods { name: "script" }
@@ -72,20 +71,17 @@ class WorkerFaultsTest : public WorkerFixture {
 };
 
 TEST_F(WorkerFaultsTest, FortyAsksOfASecondAllSucceedAndRunOnce) {
-  for (const int concurrency : {64, 0}) {
-    FakeWorker& worker = Connect("n2", Job("", concurrency));
-    const Instant began = cluster_.Now();
-    Replies replies(40);
-    const std::string actor = JobNumber(concurrency);
-    for (auto& reply : replies) reply = Begin(MethodCall(actor, "sleep", "1000"));
-    cluster_.RunFor(Seconds(10));
-    EXPECT_GE(std::ranges::count_if(replies, [](const auto& reply) { return reply->has_value(); }), 9);
-    for (const auto& reply : replies) EXPECT_TRUE(cluster_.Await(reply).ok());
-    EXPECT_LT(cluster_.Now() - began, Seconds(42));
-    EXPECT_EQ(Count(actor), "40");
-    EXPECT_EQ(worker.turns, 40);
-    worker.Kill();
-  }
+  const FakeWorker& worker = Connect("n2", Job());
+  const Instant began = cluster_.Now();
+  Replies replies(40);
+  const std::string actor = "job:a";
+  for (auto& reply : replies) reply = Begin(MethodCall(actor, "sleep", "1000"));
+  cluster_.RunFor(Seconds(10));
+  EXPECT_GE(std::ranges::count_if(replies, [](const auto& reply) { return reply->has_value(); }), 9);
+  for (const auto& reply : replies) EXPECT_TRUE(cluster_.Await(reply).ok());
+  EXPECT_LT(cluster_.Now() - began, Seconds(42));
+  EXPECT_EQ(Count(actor), "40");
+  EXPECT_EQ(worker.turns, 40);
 }
 
 TEST_F(WorkerFaultsTest, AFinishedTurnIsAnsweredWhileALaterOneOfItsBatchRuns) {
@@ -333,13 +329,7 @@ TEST_F(WorkerFaultsTest, AnAskThatCrashesTheWorkerStopsAfterFiveStarts) {
   EXPECT_EQ(Await(behind) + Await(beside), "11");
 }
 
-class HostlessTest : public WorkerFaultsTest, public ::testing::WithParamInterface<uint32_t> {
- protected:
-  HostlessTest() { cluster_.founding_format = GetParam(); }
-};
-INSTANTIATE_TEST_SUITE_P(Versions, HostlessTest, ::testing::Values(kTransactionsVersion, kInboxOverflowVersion));
-
-TEST_P(HostlessTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
+TEST_F(WorkerFaultsTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
   constexpr int kActors = 60;
   FakeWorker& first = Connect("n2", Job());
   for (int i = 0; i < kActors; ++i) {
@@ -349,16 +339,14 @@ TEST_P(HostlessTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
   cluster_.RunFor(Seconds(1));
   for (int i = 0; i < kActors; ++i) ASSERT_EQ(Tell(MethodCall(JobNumber(i), "add", "1")), "accepted");
   Act("probe:a", "state_padding: 1");  // without a state, its head would expire meanwhile
-  // This one waits for space in an inbox, or makes it overflow.
+  // This one makes an inbox overflow.
   for (int i = 0; i < 3; ++i) {
     ASSERT_EQ(Act("probe:a", Repeated("sends { actor: 'job:full' method: 'add' json: '1' }", kMaxTurnRows)), "")
         << last_error_;
     cluster_.RunFor(Seconds(1));
   }
   cluster_.RunFor(Seconds(5));
-  ASSERT_GT(
-      GetParam() < kInboxOverflowVersion ? Head("probe:a").outbox().size() : Head("job:full").overflow().messages(),
-      0U);
+  ASSERT_GT(Head("job:full").overflow().messages(), 0U);
   const uint64_t commits = Commits();
   cluster_.RunFor(Minutes(3));
   EXPECT_EQ(Commits(), commits);
@@ -429,11 +417,12 @@ TEST_F(WorkerFaultsTest, BadJsonAndAReminderForAnUnknownMethodAreRefusedAtOnce) 
 }
 
 TEST_F(WorkerFaultsTest, ADeclarationWithBadOptionsIsRefused) {
-  for (const auto& [open, complaint] : {std::pair(Job("turn_timeout_ms: 3600001"), "turn timeout"),
-                                        std::pair(Job("retry { backoff_multiplier: 0.5 }"), "backoff multiplier"),
-                                        std::pair(Job("retry { backoff_multiplier: nan }"), "backoff multiplier"),
-                                        std::pair(Job("retry { max_backoff_ms: 3600001 }"), "maximum backoff"),
-                                        std::pair(Job("", 16385), "concurrency")}) {
+  for (const auto& [open, complaint] :
+       {std::pair(Job("turn_timeout_ms: 3600001"), "turn timeout"),
+        std::pair(Job("retry { backoff_multiplier: 0.5 }"), "backoff multiplier"),
+        std::pair(Job("retry { backoff_multiplier: nan }"), "backoff multiplier"),
+        std::pair(Job("retry { max_backoff_ms: 3600001 }"), "maximum backoff"), std::pair(Job("", 0), "concurrency"),
+        std::pair(Job("", 16385), "concurrency")}) {
     const absl::Status ended = Connect("n2", open).ended.value_or(absl::OkStatus());
     EXPECT_TRUE(absl::IsInvalidArgument(ended) && absl::StrContains(ended.message(), complaint)) << ended;
   }

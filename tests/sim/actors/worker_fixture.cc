@@ -26,7 +26,7 @@ struct FakeWorker::Run {
 void FakeWorker::Connect(const std::string& node, const std::string& open) {
   HostRequest request;
   CHECK(google::protobuf::TextFormat::ParseFromString(open, request.mutable_open())) << open;
-  reports_each_turn_ = request.open().concurrency() != 0;
+  if (open.find("concurrency:") == std::string::npos) request.mutable_open()->set_concurrency(1024);
   for (const HostRequest::Type& type : request.open().types()) {
     if (type.durable()) durable_types_.insert(type.name());
   }
@@ -78,7 +78,7 @@ void FakeWorker::Continue(const std::shared_ptr<Run>& run) {
     failed.set_undecodable(true);
     return Report(*run, /*more=*/false);
   }
-  const bool slice_is_over = reports_each_turn_ && cluster_.Now() - run->began >= kBatchSlice;
+  const bool slice_is_over = cluster_.Now() - run->began >= kBatchSlice;
   if (run->next == run->invocation.turns_size() || slice_is_over) return Report(*run, /*more=*/false);
   const actor::v1::Invocation::Turn& turn = run->invocation.turns(run->next++);
   ++turns;
@@ -95,7 +95,7 @@ void FakeWorker::Continue(const std::shared_ptr<Run>& run) {
   InvocationResult::Turn done;
   if (turn.method() == "crash") return After(absl::Milliseconds(std::stoll(turn.json())), [this] { Kill(); });
   if (turn.method() == "sleep") {
-    if (reports_each_turn_ && run->invocation.turns_size() > 1) Report(*run, /*more=*/true);
+    if (run->invocation.turns_size() > 1) Report(*run, /*more=*/true);
     done.set_state_json(absl::StrCat(std::stoll(run->state) + 1));
     return After(absl::Milliseconds(std::stoll(turn.json())), [finish, done] { finish(done); });
   }

@@ -26,13 +26,11 @@ inline constexpr char kTally[] = R"(types { name: "tally" durable: true idle_tim
 // take milliseconds, after which the first adds 1 and the second kills the worker. "note" records its message, and adds
 // 1 if the actor is durable. "reject" fails for good, and "throttle" always waits its milliseconds for a rate limit.
 // Any other method adds its argument.
-//
-// If it declares no concurrency, it acts like a worker of release 0.3.
 class FakeWorker final : public ClientSink, public std::enable_shared_from_this<FakeWorker> {
  public:
   explicit FakeWorker(ActorCluster& cluster) : cluster_(cluster) {}
 
-  // `open` is in text format.
+  // `open` is in text format. Unless it names a concurrency, that is 1,024, as in the SDKs.
   void Connect(const std::string& node, const std::string& open);
   void Drain();
   void Kill() { session_.reset(); }
@@ -71,7 +69,6 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
 
   ActorCluster& cluster_;
   std::unique_ptr<ClientSession<actor::v1::HostRequest>> session_;
-  bool reports_each_turn_ = false;
   std::set<std::string, std::less<>> durable_types_;
   std::multiset<uint64_t> running_;  // instances
 };

@@ -138,17 +138,16 @@ TEST_F(SystemRowsTest, ABackupReadsThemInPagesFromTheHeldView) {
   BackupService& backup = cluster_.node("n2")->backup();
   kv::v1::HoldShardRequest hold;
   hold.set_shard(cluster_.shard_map().PositionOf(RowShard()));
-  hold.set_live_position(ClustersStartSplit());
-  EXPECT_EQ(Call(backup, &BackupService::HoldShard, hold).value().moment(), 0U) << "as in release 0.2, without keys";
+  EXPECT_EQ(Call(backup, &BackupService::HoldShard, hold).value().moment(), 0U) << "the shard has no keys";
   hold.set_with_system_rows(true);
   const kv::v1::HoldShardResponse held = Call(backup, &BackupService::HoldShard, hold).value();
   ASSERT_TRUE(held.has_system_rows());
   WriteRange(2, 4, std::nullopt);
 
-  kv::v1::ReadBucketRequest keys;
+  kv::v1::ReadShardRequest keys;
   keys.set_moment(held.moment());
-  keys.set_bucket(SlotOf("{t}") / kSlotsPerBucket);
-  EXPECT_THAT(Call(backup, &BackupService::ReadBucket, keys).value().keys(), IsEmpty());
+  keys.set_shard(hold.shard());
+  EXPECT_THAT(Call(backup, &BackupService::ReadShard, keys).value().keys(), IsEmpty());
   kv::v1::ReadSystemRowsRequest read;
   read.set_shard(hold.shard());
   read.set_moment(held.moment());
@@ -164,24 +163,6 @@ TEST_F(SystemRowsTest, ABackupReadsThemInPagesFromTheHeldView) {
     more = page.more();
   }
   EXPECT_THAT(pages, ElementsAre("{t}0000{t}0001", "{t}0002{t}0003"));
-}
-
-TEST_F(SystemRowsTest, NeedClusterVersion7) {
-  cluster_.founding_format = kScaleOutVersion;
-  StartThree();
-  const absl::Status refused = Write({{"{t}a", "1"}}, "n2").status();
-  EXPECT_TRUE(absl::IsFailedPrecondition(refused));
-  EXPECT_THAT(std::string(refused.message()), HasSubstr("troupe upgrade finalize"));
-  EXPECT_THAT(List("n2"), IsEmpty());
-  EXPECT_EQ(Call(cluster_.node("n2")->kv(), &KvService::GetLimits, {}).value().cluster_version(), 6U);
-
-  const ClusterMap before = cluster_.node("n3")->map();
-  const auto upgrade = Call(cluster_.node("n1")->placement_service(), &PlacementService::FinalizeUpgrade, {});
-  ASSERT_EQ(upgrade.value().cluster_version(), kNewestClusterVersion);
-  for (const auto& node : upgrade->nodes()) EXPECT_EQ(node.directory_format(), kNewestClusterVersion);
-  EXPECT_EQ(Write({{"{t}a", "1"}}, "n2"), absl::StatusOr<bool>(true));
-  RouterOn("n3").routes().SetMap(before);
-  EXPECT_THAT(List("n3"), ElementsAre("{t}a=1@1")) << "through a node whose map is behind";
 }
 
 TEST_F(SystemRowsTest, SurviveCrashesSnapshotsAndMovesOnRocksDb) {

@@ -11,7 +11,6 @@
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/messaging/change_log.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "tests/sim/messaging/messaging_fixture.h"
 
 namespace troupe::sim::durable_messaging {
@@ -83,10 +82,8 @@ TEST_F(DurableTopicTest, ItsJournalIsReadFromTheOldestMessageThatIsKept) {
   EXPECT_EQ(page->events.front().sequence(), 299);
 }
 
-class DurableTopicUpgradeTest : public MessagingFixture {
+class SharedTopicRowsTest : public MessagingFixture {
  protected:
-  DurableTopicUpgradeTest() { cluster_.founding_format = kActorsVersion; }
-
   // Each message is its sequence number.
   void AppendNumbers(int first, int count) {
     std::vector<std::string> messages(static_cast<size_t>(count));
@@ -95,11 +92,10 @@ class DurableTopicUpgradeTest : public MessagingFixture {
   }
 };
 
-TEST_F(DurableTopicUpgradeTest, MessagesShareRowsOnlyAfterFinalizingAndAFetchMayBeginAnywhere) {
+TEST_F(SharedTopicRowsTest, TheMessagesOfAnAppendShareRowsAndAFetchMayBeginAnywhere) {
   CreateTopic();
-  AppendNumbers(1, 10);
+  for (int i = 1; i <= 10; ++i) AppendNumbers(i, 1);
   EXPECT_EQ(ActorRows(), 11);
-  FinalizeUpgrade();
   AppendNumbers(11, 100);
   AppendNumbers(111, 3);
   EXPECT_EQ(ActorRows(), 14);

@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "actor/base/random.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/system_rows.h"
 #include "tests/sim/messaging/messaging_fixture.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
@@ -134,7 +133,7 @@ TEST_F(LargePoolTest, APoolWithLongKeysEqualsAPlainDocumentThroughUndoneTurns) {
     ASSERT_EQ(Json(), model.dump()) << step;
     internal::v1::StoredPool pool;
     ASSERT_TRUE(pool.ParseFromString(cluster_.HeadOf(kPoolActor)->head.state().protobuf()));
-    // A node of release 0.4 could not read a short key that has a name.
+    // Only a long key has a name.
     for (const auto& stored : pool.root().members()) ASSERT_NE(stored.has_name(), model.contains(stored.key())) << step;
   }
 }
@@ -241,18 +240,12 @@ TEST_F(LargePoolTest, AReadOrWatchGivesAtMostTwoMebibytesAndTheQuotaIsExact) {
             R"(pools { pool: "p" version: 5 bytes: 2097153 quota_bytes: 2097153 })");
 }
 
-class LargePoolUpgradeTest : public LargePoolTest {
- protected:
-  LargePoolUpgradeTest() { cluster_.founding_format = kActorsVersion; }
-};
-
-TEST_F(LargePoolUpgradeTest, ADocumentGetsRowsOnlyAfterFinalizing) {
-  EXPECT_EQ(CreatePool("quota_bytes: 524289"), "FAILED_PRECONDITION");
+// Pools that were stored before cluster version 11 have the whole document in their state.
+TEST_F(LargePoolTest, AStoredDocumentGetsRowsWithItsFirstUpdate) {
   CreatePool();
-  Update(Set("'accounts'", Accounts()));
-  EXPECT_EQ(SetQuota(1 << 20), "FAILED_PRECONDITION");
-  EXPECT_EQ(ActorRows(), 1);
-  FinalizeUpgrade();
+  EditState<internal::v1::StoredPool>(kPoolActor, [](internal::v1::StoredPool& pool) {
+    pool.set_document(nlohmann::json{{"accounts", Accounts()}}.dump());
+  });
   EXPECT_EQ(Json("path: 'accounts'"), Accounts().dump());
   EXPECT_EQ(ActorRows(), 1);
   Update(AddTo(0, 0));

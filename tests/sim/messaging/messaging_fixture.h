@@ -138,13 +138,19 @@ class MessagingFixture : public ::testing::Test {
   }
 
   size_t ActorRows() { return cluster_.Keys(SystemKind::kActor).value().size(); }
-  void FinalizeUpgrade() {
-    ASSERT_TRUE(cluster_.Eventually([&] {
-      Pending<cluster::v1::Upgrade> upgrade;
-      cluster_.node("n1")->placement_service().FinalizeUpgrade({}, kMessagingTimeout, ActorCluster::Into(upgrade));
-      return cluster_.Await(upgrade).ok();
-    }));
-    cluster_.RunFor(absl::Seconds(2));
+  // Edits the stored state of a topic or pool. Its owner is restarted, so that it loads the result.
+  template <typename State>
+  void EditState(const std::string& actor, const std::function<void(State&)>& edit) {
+    durable::pb::ActorHead head = cluster_.HeadOf(actor).value().head;
+    State state;
+    ASSERT_TRUE(state.ParseFromString(head.state().protobuf()));
+    edit(state);
+    head.mutable_state()->set_protobuf(state.SerializeAsString());
+    const WriteKeys write = OneWrite(
+        {.key = durable::ActorKeys(actor).Head(), .value = head.SerializeAsString(), .kind = SystemKind::kActor});
+    ASSERT_TRUE(cluster_.Await(cluster_.AnyNode().kv().router().Write(write, kMessagingTimeout)).ok());
+    KillOwnerOf(actor);
+    StartAll();
   }
   // Kills the owner, and continues through another node.
   void KillOwnerOf(const std::string& actor) {

@@ -51,12 +51,12 @@ class PoolOverRows {
   size_t rows() const { return rows_.size(); }
   void LoseRow() { rows_.erase(rows_.begin()); }
 
-  absl::Status Update(const PoolUpdate& update, bool may_spread = true) {
+  absl::Status Update(const PoolUpdate& update) {
     return Run([&](internal::v1::StoredPool& state, durable::TurnRows& rows) {
       PoolTree tree(state, rows);
       messaging::v1::UpdateStateResponse response;
       absl::Status status = UpdateJsonDocument(tree, update, response);
-      if (status.ok() && !rows.lacking()) status = tree.Store(may_spread);
+      if (status.ok() && !rows.lacking()) status = tree.Store();
       return status.ok() ? rows.CheckLimits(state.ByteSizeLong()) : status;
     });
   }
@@ -255,11 +255,9 @@ TEST(PoolLayoutTest, APoolEqualsAPlainDocumentAndLeavesNoRowBehind) {
       ModelJson next = model;
       const bool valid = std::ranges::all_of(update.operations(),
                                              [&](const auto& operation) { return ApplyToModel(next, operation); });
-      // It begins as a pool from before cluster version 11.
-      const absl::Status status = pool.Update(update, /*may_spread=*/step >= 10);
+      const absl::Status status = pool.Update(update);
       ASSERT_EQ(status.code(), valid ? absl::StatusCode::kOk : absl::StatusCode::kFailedPrecondition) << status;
       if (valid) model = std::move(next);
-      ASSERT_TRUE(step >= 10 || pool.rows() == 0);
       ASSERT_EQ(JsonBytesOf(pool.state()), model.dump().size());
       const KeyPath path = step % 8 == 0 ? KeyPath() : draw.Path();
       ASSERT_EQ(pool.Read(path), ReadFromModel(model, path));

@@ -9,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "tests/sim/messaging/messaging_fixture.h"
 
 namespace troupe::sim::durable_messaging {
@@ -118,17 +117,14 @@ TEST_F(TopicRetentionTest, InvalidLimitsChangeNothingAndANewTopicHasNoneOfTheOld
             R"(topics { topic: "t" max_messages: 1000000 first: 3 last: 3 bytes: 5 })");
 }
 
-class TopicRetentionUpgradeTest : public TopicRetentionTest {
- protected:
-  TopicRetentionUpgradeTest() { cluster_.founding_format = kActorsVersion; }
-};
-
-TEST_F(TopicRetentionUpgradeTest, AnOlderTopicIsCountedOnceItIsUpdated) {
-  EXPECT_EQ(CreateTopic("max_bytes: 10"), "FAILED_PRECONDITION");
+// Topics that were stored before cluster version 11 have no index.
+TEST_F(TopicRetentionTest, AStoredTopicWithoutAnIndexIsCountedOnceItIsUpdated) {
   CreateTopic("max_messages: 1200");
+  EditState<api::TopicInfo>(kTopicActor, [](api::TopicInfo& topic) {
+    topic.clear_index();
+    topic.clear_bytes();
+  });
   AppendHundreds(13, "xy");
-  EXPECT_EQ(Limit("max_bytes: 10"), "FAILED_PRECONDITION");
-  FinalizeUpgrade();
   Append({"a"});
   EXPECT_EQ(Kept(), "102..1301 ?");
   EXPECT_EQ(Limit("max_bytes: 2000"), "OK");

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "durable/actors/delivery_pause.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/sim/actors/operations_fixture.h"
@@ -24,10 +23,6 @@ constexpr Duration kTimeout = ActorCluster::kTimeout;
 class SplitActorsTest : public OperationsFixture {
  protected:
   SplitActorsTest() { cluster_.shards = 2; }
-
-  static durable::DeliveryPause PausesOf(TroupeNode& node) {
-    return {node.kv().router(), node.virtual_actors().router()};
-  }
 
   SplitLoad load_{cluster_};
 };
@@ -111,26 +106,6 @@ TEST_F(SplitActorsTest, ListingsAndCountsHaveEachActorOnce) {
   for (const char* token : {"6/", "6.3/", "1.2/", "100.2/", "99999.2/"}) {
     actors.set_page_token(token);
     EXPECT_TRUE(absl::IsInvalidArgument(Inspect(&ActorInspector::ListVirtualActors, actors).status())) << token;
-  }
-}
-
-TEST_F(SplitActorsTest, APauseReachesTheChildrenButIsNotInherited) {
-  kv::v1::PauseDeliveryRequest pause;
-  pause.set_token(1);
-  pause.set_pause_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(kMaxDeliveryPause)));
-  const auto resume = [&] {
-    kv::v1::ResumeDeliveryRequest request;
-    request.set_token(pause.token());
-    Pending<kv::v1::ResumeDeliveryResponse> resumed;
-    PausesOf(cluster_.AnyNode()).ResumeDelivery(request, kTimeout, ActorCluster::Into(resumed));
-    return cluster_.Await(resumed).status().code();
-  };
-  for (const bool splits : {true, false}) {
-    Pending<kv::v1::PauseDeliveryResponse> paused;
-    PausesOf(cluster_.AnyNode()).PauseDelivery(pause, kTimeout, ActorCluster::Into(paused));
-    ASSERT_TRUE(cluster_.Await(paused).ok());
-    ASSERT_TRUE(!splits || cluster_.SplitTo(3));
-    EXPECT_EQ(resume(), splits ? absl::StatusCode::kAborted : absl::StatusCode::kOk);
   }
 }
 

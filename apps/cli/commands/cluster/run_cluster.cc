@@ -98,7 +98,7 @@ std::optional<KvApi::ClusterStatus> StatusOfWaitingNode(const absl::Status& erro
   return FromWire(details);
 }
 
-// False for a node of release 0.2.
+// False for a node that does not serve yet, because it waits to join or raises an old cluster.
 bool ReportsPlacement(const KvApi::ClusterStatus& status) { return status.supported_cluster_version != 0; }
 
 bool UpgradePending(const KvApi::ClusterStatus& status) {
@@ -152,13 +152,12 @@ std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join,
   answered.Text("address", node.address).Text("version", node.version);
   answered.Number("uptime_seconds", static_cast<uint64_t>(absl::ToInt64Seconds(node.uptime)));
   answered.Text("data_dir", node.data_dir).Number("format", node.format);
-  if (!node.tls_mode.empty()) answered.Text("tls_mode", node.tls_mode);
+  answered.Text("tls_mode", node.tls_mode);
   JsonObject json;
   json.Text("cluster_id", status.cluster_id).Text("health", status.healthy ? "ok" : "degraded");
   if (waiting_to_join) json.Bool("waiting_to_join", true);
   json.Raw("problems", ProblemsJson(status.problems)).Raw("node", answered.ToString());
-  // A node of release 0.2 reports neither the TLS mode nor warnings.
-  if (!node.tls_mode.empty()) json.Raw("warnings", ProblemsJson(status.warnings));
+  json.Raw("warnings", ProblemsJson(status.warnings));
   json.Number("nodes", status.nodes).Number("nodes_alive", status.nodes_alive);
   json.Number("nodes_may_fail", status.nodes_may_fail).Number("shards", status.shards);
   json.Number("shards_serving", status.shards_serving).Number("copies_per_shard", status.copies_per_shard);
@@ -194,10 +193,9 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
   const std::string place = node.data_dir.empty()
                                 ? "data in memory"
                                 : absl::StrCat("data in ", Harmless(node.data_dir), " (format ", node.format, ")");
-  const std::string about_node =
-      absl::StrCat(Harmless(node.name), " at ", Harmless(node.address), ", version ", Harmless(node.version), ", up ",
-                   DurationText(node.uptime), ", generation ", node.generation, ", ",
-                   node.tls_mode.empty() ? "" : absl::StrCat("TLS ", Harmless(node.tls_mode), ", "), place);
+  const std::string about_node = absl::StrCat(
+      Harmless(node.name), " at ", Harmless(node.address), ", version ", Harmless(node.version), ", up ",
+      DurationText(node.uptime), ", generation ", node.generation, ", ", "TLS ", Harmless(node.tls_mode), ", ", place);
   std::vector<std::pair<std::string_view, std::string>> lines = {
       {"Cluster", absl::StrCat(Harmless(status.cluster_id), ", ", Counted(status.nodes, "node", "nodes"), ", ",
                                status.nodes_alive, " alive")},

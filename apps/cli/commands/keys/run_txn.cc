@@ -89,8 +89,7 @@ std::string TxnResultJson(const Txn::Operation& operation, const Txn::OperationR
     json.Bytes("value", result.value);
   }
   if (name != "del") json.Id("version", result.version);
-  // Nodes of release 0.3 report neither.
-  if (result.shard != 0 || result.revision != 0) json.Number("shard", result.shard).Id("revision", result.revision);
+  json.Number("shard", result.shard).Id("revision", result.revision);
   return json.ToString();
 }
 

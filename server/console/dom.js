@@ -110,7 +110,7 @@ function scaled(count, base, units) {
 }
 
 export const bytes = (count) => scaled(count, 1000, ['bytes', 'kB', 'MB', 'GB', 'TB']);
-// Nodes up to release 0.6 report no sizes, which arrive as 0.
+// A size that is unknown, or does not apply, arrives as 0.
 export const bytesOrDash = (count) => (Number(count) > 0 ? bytes(count) : '–');
 const binaryBytes = (count) => scaled(count, 1024, ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']);
 

@@ -36,7 +36,7 @@ async function listen(prefix, connection, {state, change, reload}) {
   try {
     heard();
     const response = await fetch(`/api/v1/watch?keys_only=true&prefix=${inUrl(prefix)}`, {signal: connection.signal});
-    if (!response.ok) return response.status === 412 ? 'unsupported' : 'interrupted';
+    if (!response.ok) return 'interrupted';
     let second = {began: 0, events: 0};
     for await (const [name, data] of eventsIn(response, heard)) {
       if (connection.signal.aborted) break;
@@ -57,8 +57,8 @@ async function listen(prefix, connection, {state, change, reload}) {
   }
 }
 
-// Calls `change` with each event, and `reload` whenever some may have been missed. `state` gets 'live', 'busy',
-// 'interrupted', or 'unsupported' if the cluster's version is too old. Returns the function that stops all this.
+// Calls `change` with each event, and `reload` whenever some may have been missed. `state` gets 'live', 'busy' or
+// 'interrupted'. Returns the function that stops all this.
 export function watchKeys(prefix, listener) {
   let connection = null;
   let stopped = false;
@@ -68,7 +68,6 @@ export function watchKeys(prefix, listener) {
       const state = await listen(prefix, connection, listener);
       if (stopped) return;
       listener.state(state);
-      if (state === 'unsupported') return;
       for (let i = 0; i < (state === 'busy' ? POLLS_WHILE_BUSY : 1) && !stopped; ++i) {
         if (state === 'busy') listener.reload();
         await delay(RETRY);

@@ -40,9 +40,9 @@ function nodeCharts(nodes, width) {
 const gauge = (name, used, total, text) => h('span', {class: 'gauge'},
   h('meter', {max: total, value: used, low: 0.8 * total, high: 0.9 * total, optimum: 0, 'aria-label': name}), text);
 
-// A node of release 0.3 reports no resources.
+// A node that has just started has not measured its load yet.
 function resources({load, capacity}) {
-  if (!load || !capacity) return ['–', '–', '–'];
+  if (!load) return ['–', '–', '–'];
   const {processors, memory_bytes: memory, disk_bytes: disk, disk_free_bytes: free} = capacity;
   const ofMemory = (count) => roundSize(bytesInUnitsOf(memory, count));
   return [gauge('CPU', load.cpu, processors, `${percent(load.cpu)} of ${percent(processors)}`),
@@ -58,7 +58,7 @@ function nodeRow(node) {
 }
 
 const storeFigures = (status) => figures(
-  ['Keys (estimated)', number(Number(status.approximate_keys) + Number(status.keyspace_keys ?? 0))],
+  ['Keys (estimated)', number(Number(status.approximate_keys) + Number(status.keyspace_keys))],
   ['Data size', bytes(status.approximate_bytes)],
   Number(status.history_bytes) > 0 && ['History for watches', bytes(status.history_bytes)],
   ['Shards serving', `${status.shards_serving} of ${status.shards}`],

@@ -115,7 +115,7 @@ const (
 	CallError_SUSPENDED CallError_Reason = 13
 	// ALREADY_EXISTS: the idempotency key was used for another message.
 	CallError_DUPLICATE CallError_Reason = 14
-	// FAILED_PRECONDITION: the cluster's version is too old for virtual actors.
+	// FAILED_PRECONDITION: the call needs a higher cluster version.
 	CallError_UPGRADE_NEEDED CallError_Reason = 15
 	// ALREADY_EXISTS: the request ID belongs to another call, or has been acknowledged. With NOT_DELIVERED, the call may
 	// be sent under a new ID, unless an earlier attempt of the client may have been delivered.
@@ -813,7 +813,7 @@ type Call struct {
 	// them, or there are more than 16, the ask fails with CALL_CYCLE.
 	Callers []string `protobuf:"bytes,11,rep,name=callers,proto3" json:"callers,omitempty"`
 	// For such an ask: the handler may run again, so a durable actor refuses it with FAILED_PRECONDITION unless the method
-	// is read-only. Not to be set with `idempotency_key`. Release 0.3 ignores it.
+	// is read-only. Not to be set with `idempotency_key`.
 	ReadOnly      bool `protobuf:"varint,12,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -38,7 +38,7 @@ type RetryPolicy struct {
 	// 0 means a minute, or `initial_backoff_ms` if that is longer. Both are at most an hour.
 	MaxBackoffMs uint32 `protobuf:"varint,5,opt,name=max_backoff_ms,json=maxBackoffMs,proto3" json:"max_backoff_ms,omitempty"`
 	// Without this, the node varies each pause by up to 20%, within `max_backoff_ms`, so that messages that have failed
-	// together do not return together. Nodes of release 0.6 and earlier never vary a pause.
+	// together do not return together.
 	NoJitter      bool `protobuf:"varint,6,opt,name=no_jitter,json=noJitter,proto3" json:"no_jitter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -128,7 +128,7 @@ type HostRequest struct {
 	Leftover *uint32 `protobuf:"varint,4,opt,name=leftover,proto3,oneof" json:"leftover,omitempty"`
 	// The `message_id` of the turn that each of those handlers runs, up to 16,384. Each is sent once: with `open`, or
 	// later if the streams overlap. This worker gets no second run of these messages, nor of those in the stream's own
-	// abandoned invocations. Release 0.5 ignores this field and the next.
+	// abandoned invocations.
 	LeftoverMessages []string `protobuf:"bytes,5,rep,name=leftover_messages,json=leftoverMessages,proto3" json:"leftover_messages,omitempty"`
 	// Those of `leftover_messages` whose handlers have returned since the last request.
 	EndedMessages []string `protobuf:"bytes,6,rep,name=ended_messages,json=endedMessages,proto3" json:"ended_messages,omitempty"`
@@ -217,19 +217,12 @@ type HostResponse struct {
 	Passivated []uint64 `protobuf:"varint,2,rep,packed,name=passivated,proto3" json:"passivated,omitempty"`
 	// They may run concurrently. An instance has one at a time, and a worker at most 16,384.
 	Invocations []*Invocation `protobuf:"bytes,3,rep,name=invocations,proto3" json:"invocations,omitempty"`
-	// With `opened`: the node accepts InvocationResult.more. Release 0.3 does not, and it ignores `concurrency`,
-	// `turn_timeout_ms`, `retry` and `retry_after_ms`.
+	// These three are always true with `opened`. They are sent only because the SDKs of release 0.7 read them.
 	AcceptsPartialResults bool `protobuf:"varint,4,opt,name=accepts_partial_results,json=acceptsPartialResults,proto3" json:"accepts_partial_results,omitempty"`
-	// With `opened`, or alone once the cluster reaches version 11: all nodes know Send.reply_method, Turn.tells,
-	// Turn.passivate and Call.read_only. Release 0.3 would ignore them, so until then the worker fails a turn that uses
-	// one with UNIMPLEMENTED.
-	AcceptsRequests bool `protobuf:"varint,5,opt,name=accepts_requests,json=acceptsRequests,proto3" json:"accepts_requests,omitempty"`
-	// With `opened`, or alone once the cluster reaches version 12: all nodes know Type.inbox_capacity, Send.timeout_ms
-	// and Turn.deletes_actor, and set Turn.attempt. Release 0.4 would ignore them. So until then the worker fails a turn
-	// that uses one with UNIMPLEMENTED, and a worker that declares a capacity fails to start.
-	AcceptsJobOptions bool `protobuf:"varint,6,opt,name=accepts_job_options,json=acceptsJobOptions,proto3" json:"accepts_job_options,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	AcceptsRequests       bool `protobuf:"varint,5,opt,name=accepts_requests,json=acceptsRequests,proto3" json:"accepts_requests,omitempty"`
+	AcceptsJobOptions     bool `protobuf:"varint,6,opt,name=accepts_job_options,json=acceptsJobOptions,proto3" json:"accepts_job_options,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *HostResponse) Reset() {
@@ -664,8 +657,8 @@ type HostRequest_Open struct {
 	// worker must start an invocation with `callers` at once: the node has lent it the place of a handler that waits in
 	// an ask.
 	//
-	// A worker that sets this must end every invocation with a result, also an abandoned one, once its handler has
-	// returned: until then it counts. 0 means 16,384, and that an abandoned invocation no longer counts.
+	// It must not be 0. The worker must end every invocation with a result, also an abandoned one, once its handler has
+	// returned: until then it counts.
 	Concurrency   uint32 `protobuf:"varint,3,opt,name=concurrency,proto3" json:"concurrency,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -730,8 +723,8 @@ type Invocation_Turn struct {
 	Json string `protobuf:"bytes,2,opt,name=json,proto3" json:"json,omitempty"`
 	// The actor that sent the message; empty for a client and a reminder.
 	Sender string `protobuf:"bytes,3,opt,name=sender,proto3" json:"sender,omitempty"`
-	// Unique in the cluster, and the same each time that the message is handled. From cluster version 12 on, a replay
-	// keeps it, and a new one has at most 100 visible ASCII characters. Release 0.3 sets none for an ask.
+	// Unique in the cluster, and the same each time that the message is handled. A replay keeps it. It has at most
+	// 100 visible ASCII characters, unless the message was queued below cluster version 12.
 	MessageId string `protobuf:"bytes,4,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// The reminder that sent the message, and how many of its ticks were skipped.
 	Reminder    string `protobuf:"bytes,5,opt,name=reminder,proto3" json:"reminder,omitempty"`
@@ -745,11 +738,10 @@ type Invocation_Turn struct {
 	// A turn that may run again has caused this one. The asks of such a turn, and of any durable actor's, have
 	// Call.read_only unless they have an idempotency key.
 	ReadOnly bool `protobuf:"varint,10,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
-	// 1 plus the failures of this message that count towards its retry policy. 1 for an ask, and after a replay. 0 if
-	// it is not known; see HostResponse.accepts_job_options.
+	// 1 plus the failures of this message that count towards its retry policy. 1 for an ask, and after a replay.
 	Attempt uint32 `protobuf:"varint,11,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// For ThrottleRequest. Present if the message is queued, so that it can wait for a rate limit. It is then what its
-	// previous turn gave as InvocationResult.Turn.booking, or empty. Release 0.6 never sets it.
+	// previous turn gave as InvocationResult.Turn.booking, or empty.
 	Booking       []byte `protobuf:"bytes,12,opt,name=booking,proto3,oneof" json:"booking,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -877,7 +869,7 @@ type InvocationResult_Send struct {
 	Json   string `protobuf:"bytes,3,opt,name=json,proto3" json:"json,omitempty"`
 	// Makes one of `sends` a request, which never becomes a dead letter. This method of the sender gets its outcome
 	// exactly once, as a queued message from `actor`. The argument is {"context": C, "reply": R}, or
-	// {"context": C, "error": {"code": "NOT_FOUND", "message": "..."}}. Needs cluster version 11.
+	// {"context": C, "error": {"code": "NOT_FOUND", "message": "..."}}.
 	ReplyMethod string `protobuf:"bytes,4,opt,name=reply_method,json=replyMethod,proto3" json:"reply_method,omitempty"`
 	// C above: any JSON value of at most 4 KiB. Empty means null.
 	ContextJson string `protobuf:"bytes,5,opt,name=context_json,json=contextJson,proto3" json:"context_json,omitempty"`
@@ -1111,13 +1103,13 @@ type InvocationResult_Turn struct {
 	// no attempt. The caller of an ask gets the error.
 	RetryAfterMs uint32 `protobuf:"varint,8,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	// Sent at most once and in no particular order, after the turn has succeeded and, for a durable actor, committed.
-	// Any method that is not read-only may have up to 100. Needs cluster version 11.
+	// Any method that is not read-only may have up to 100.
 	Tells []*InvocationResult_Send `protobuf:"bytes,9,rep,name=tells,proto3" json:"tells,omitempty"`
 	// Drops the instance after this turn, if it has succeeded. The worker must stop after such a turn, and the node
 	// then names the instance in HostResponse.passivated. Any method may ask for it.
 	Passivate bool `protobuf:"varint,10,opt,name=passivate,proto3" json:"passivate,omitempty"`
 	// With `code`: the handler wants no further attempt. A queued message becomes a dead letter at once, and the sender
-	// of a request gets the error. Releases before 0.5 ignore this field and the next.
+	// of a request gets the error.
 	NoRetry bool `protobuf:"varint,11,opt,name=no_retry,json=noRetry,proto3" json:"no_retry,omitempty"`
 	// With `code` INVALID_ARGUMENT: the handler has not run, because its argument cannot be decoded. The node tries the
 	// other workers. If none can decode it, the turn fails, and the default retry policy replaces that of the type.
@@ -1127,7 +1119,7 @@ type InvocationResult_Turn struct {
 	// meet a fresh actor, but the outcomes of its requests so far are dropped. The worker treats it like `passivate`.
 	DeletesActor bool `protobuf:"varint,13,opt,name=deletes_actor,json=deletesActor,proto3" json:"deletes_actor,omitempty"`
 	// With `code`: the handler has returned, but its reply, state or effects cannot be encoded, exceed a limit or are
-	// not allowed. A queued message then has at most 5 attempts. Release 0.5 ignores this field.
+	// not allowed. A queued message then has at most 5 attempts.
 	InvalidResult bool `protobuf:"varint,14,opt,name=invalid_result,json=invalidResult,proto3" json:"invalid_result,omitempty"`
 	// With `retry_after_ms`: the message waits for a rate limit, so it does not count as failing. This is
 	// ThrottleResponse.booking, of at most 64 bytes.

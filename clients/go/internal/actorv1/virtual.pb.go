@@ -39,7 +39,7 @@ type VirtualTypeInfo struct {
 	// The messages in its actors' inboxes, and the reminders that are overdue.
 	Backlog     uint64 `protobuf:"varint,7,opt,name=backlog,proto3" json:"backlog,omitempty"`
 	DeadLetters uint64 `protobuf:"varint,8,opt,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
-	// The actors whose state no host could read at the last attempt. They are counted from cluster version 11 on.
+	// The actors whose state no host could read at the last attempt.
 	Suspended uint64 `protobuf:"varint,9,opt,name=suspended,proto3" json:"suspended,omitempty"`
 	// The counts are lower bounds: a shard has not reported, or has too much to count.
 	Incomplete bool `protobuf:"varint,10,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
@@ -215,7 +215,7 @@ type ListTypesResponse struct {
 	Types []*VirtualTypeInfo     `protobuf:"bytes,1,rep,name=types,proto3" json:"types,omitempty"`
 	// Nodes that could not be asked. A type that only they host is missing.
 	UnreachableNodes []string `protobuf:"bytes,2,rep,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
-	// False from a node of release 0.3, which reports neither workers nor counts.
+	// Always true. It is sent only because the clients of release 0.7 read it.
 	Counted       bool `protobuf:"varint,3,opt,name=counted,proto3" json:"counted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -281,7 +281,7 @@ type ListVirtualActorsRequest struct {
 	// A next_page_token of an earlier answer; empty for the first page.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// With `type`: lists in ascending order across all shards, and fills `summaries`. A page then has at most 100 actors,
-	// and an ID may be on a later page than the longer IDs that begin with it. Release 0.3 ignores these three.
+	// and an ID may be on a later page than the longer IDs that begin with it.
 	Sorted bool `protobuf:"varint,4,opt,name=sorted,proto3" json:"sorted,omitempty"`
 	// With `sorted`: only the IDs that begin with this.
 	IdPrefix string `protobuf:"bytes,5,opt,name=id_prefix,json=idPrefix,proto3" json:"id_prefix,omitempty"`
@@ -518,7 +518,7 @@ type QueueInfo struct {
 	// Consecutive failures, of the inbox's first message or of the outbox's deliveries, and the error of the last one.
 	Failures  uint32 `protobuf:"varint,3,opt,name=failures,proto3" json:"failures,omitempty"`
 	LastError string `protobuf:"bytes,4,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
-	// The number of the first message, and its name; 0 and empty if there is none, and from a node of release 0.3.
+	// The number of the first message, and its name; 0 and empty if there is none.
 	FirstNumber  uint64 `protobuf:"varint,5,opt,name=first_number,json=firstNumber,proto3" json:"first_number,omitempty"`
 	FirstMessage string `protobuf:"bytes,6,opt,name=first_message,json=firstMessage,proto3" json:"first_message,omitempty"`
 	// The inbox's first message waits for something that its retry policy does not cover: no host has its handler, its
@@ -837,7 +837,7 @@ type DescribeActorResponse struct {
 	DeadLetters uint32       `protobuf:"varint,15,opt,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
 	// Why no host could read its state at the last attempt; empty unless it is suspended.
 	Suspended string `protobuf:"bytes,16,opt,name=suspended,proto3" json:"suspended,omitempty"`
-	// Its requests to other actors that have no outcome yet. Nodes before release 0.7 give 0.
+	// Its requests to other actors that have no outcome yet.
 	OpenRequests  uint64 `protobuf:"varint,17,opt,name=open_requests,json=openRequests,proto3" json:"open_requests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -998,9 +998,7 @@ type GetActorStatusRequest struct {
 	// Answers as soon as the actor is idle, or else after this time or 80% of the call's timeout. At most 20,000.
 	// RESOURCE_EXHAUSTED if too many calls wait at this node.
 	WaitMs uint32 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	// Waits for a commit instead of for idleness: answers as soon as ActorStatus.version is another than this. Below
-	// cluster version 15, and by release 0.6, it is ignored. So pause before the next call if an early answer has the same
-	// version.
+	// Waits for a commit instead of for idleness: answers as soon as ActorStatus.version is another than this.
 	AfterVersion  *uint64 `protobuf:"varint,3,opt,name=after_version,json=afterVersion,proto3,oneof" json:"after_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1580,7 +1578,7 @@ type ReplayDeadLettersRequest struct {
 	PageToken string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// With `actor` alone: the inbox's QueueInfo.first_number. That message becomes the dead letter of this number, and the
 	// inbox continues. If it is a request, its sender gets ABORTED instead. NOT_FOUND if it is not the first message any
-	// more; FAILED_PRECONDITION if it is neither blocked nor failing. Needs cluster version 11.
+	// more; FAILED_PRECONDITION if it is neither blocked nor failing.
 	Skip          uint64 `protobuf:"varint,7,opt,name=skip,proto3" json:"skip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -52,7 +52,7 @@ type VirtualActorServiceClient interface {
 	DescribeActor(ctx context.Context, in *DescribeActorRequest, opts ...grpc.CallOption) (*DescribeActorResponse, error)
 	// Reports a durable actor's committed state and its unfinished work. It needs no turn and no host, so it also answers
 	// during a long turn and under a backlog. It reflects every call that was acknowledged before it began. An actor
-	// with nothing stored is no error. Needs cluster version 12.
+	// with nothing stored is no error.
 	GetActorStatus(ctx context.Context, in *GetActorStatusRequest, opts ...grpc.CallOption) (*ActorStatus, error)
 	// Reads the journal of an event-sourced actor, ascending. Any other actor has no events.
 	ReadEvents(ctx context.Context, in *ReadEventsRequest, opts ...grpc.CallOption) (*ReadEventsResponse, error)
@@ -63,12 +63,12 @@ type VirtualActorServiceClient interface {
 	ReplayDeadLetters(ctx context.Context, in *ReplayDeadLettersRequest, opts ...grpc.CallOption) (*ReplayDeadLettersResponse, error)
 	// Removes a durable actor's state, journal, reminders, inbox and dead letters, without a host. The senders of waiting
 	// requests get ABORTED. What it has sent to others is still delivered, and what it has received is still recognized
-	// as a duplicate. A later message activates it with a fresh state. Needs cluster version 11.
+	// as a duplicate. A later message activates it with a fresh state.
 	DeleteActor(ctx context.Context, in *DeleteActorRequest, opts ...grpc.CallOption) (*DeleteActorResponse, error)
 	// Removes a durable type from ListTypes. FAILED_PRECONDITION while it has a host, or an actor with stored data.
 	ForgetType(ctx context.Context, in *ForgetTypeRequest, opts ...grpc.CallOption) (*ForgetTypeResponse, error)
 	// Asks a rate limiter whether a handler may go on now; this is `throttle` in the SDKs. It needs the permission to call
-	// "troupe.limiter:NAME", and cluster version 15. It may always be retried, which at worst leaves a permit unused.
+	// "troupe.limiter:NAME". It may always be retried, which at worst leaves a permit unused.
 	Throttle(ctx context.Context, in *ThrottleRequest, opts ...grpc.CallOption) (*ThrottleResponse, error)
 }
 
@@ -199,7 +199,7 @@ type VirtualActorServiceServer interface {
 	DescribeActor(context.Context, *DescribeActorRequest) (*DescribeActorResponse, error)
 	// Reports a durable actor's committed state and its unfinished work. It needs no turn and no host, so it also answers
 	// during a long turn and under a backlog. It reflects every call that was acknowledged before it began. An actor
-	// with nothing stored is no error. Needs cluster version 12.
+	// with nothing stored is no error.
 	GetActorStatus(context.Context, *GetActorStatusRequest) (*ActorStatus, error)
 	// Reads the journal of an event-sourced actor, ascending. Any other actor has no events.
 	ReadEvents(context.Context, *ReadEventsRequest) (*ReadEventsResponse, error)
@@ -210,12 +210,12 @@ type VirtualActorServiceServer interface {
 	ReplayDeadLetters(context.Context, *ReplayDeadLettersRequest) (*ReplayDeadLettersResponse, error)
 	// Removes a durable actor's state, journal, reminders, inbox and dead letters, without a host. The senders of waiting
 	// requests get ABORTED. What it has sent to others is still delivered, and what it has received is still recognized
-	// as a duplicate. A later message activates it with a fresh state. Needs cluster version 11.
+	// as a duplicate. A later message activates it with a fresh state.
 	DeleteActor(context.Context, *DeleteActorRequest) (*DeleteActorResponse, error)
 	// Removes a durable type from ListTypes. FAILED_PRECONDITION while it has a host, or an actor with stored data.
 	ForgetType(context.Context, *ForgetTypeRequest) (*ForgetTypeResponse, error)
 	// Asks a rate limiter whether a handler may go on now; this is `throttle` in the SDKs. It needs the permission to call
-	// "troupe.limiter:NAME", and cluster version 15. It may always be retried, which at worst leaves a permit unused.
+	// "troupe.limiter:NAME". It may always be retried, which at worst leaves a permit unused.
 	Throttle(context.Context, *ThrottleRequest) (*ThrottleResponse, error)
 	mustEmbedUnimplementedVirtualActorServiceServer()
 }

@@ -704,8 +704,7 @@ type SetRequest struct {
 	// and at most a second late, or when its shard has a leader again. Time in which no node runs does not count.
 	TtlMs uint64 `protobuf:"varint,6,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// Attaches the key to this lease instead of giving it a TTL (coordination.proto). A later Set or SetTtl detaches it,
-	// and an Increment does not. NOT_FOUND, without a KeyState, if the lease has ended. It needs cluster version 8; a
-	// node of release 0.2 ignores this field.
+	// and an Increment does not. NOT_FOUND, without a KeyState, if the lease has ended.
 	Lease         uint64 `protobuf:"varint,7,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -987,8 +986,7 @@ func (x *DeleteResponse) GetRevision() uint64 {
 	return 0
 }
 
-// Restricts and orders the keys of a listing. It needs cluster version 11, and is FAILED_PRECONDITION before. Nodes of
-// release 0.3 and earlier ignore it, so check that the response repeats it.
+// Restricts and orders the keys of a listing.
 type KeyRange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The lowest key, included; empty for no bound. At most 4,096 bytes, as is `to_key`.
@@ -1244,7 +1242,7 @@ type ListResponse struct {
 	Entries []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// The token of the next page; empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// That of the request, if it has one.
+	// That of the request, if it has one. It is repeated only because the clients of release 0.7 check it.
 	Range         *KeyRange `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1309,7 +1307,6 @@ type IncrementRequest struct {
 	By        int64      `protobuf:"zigzag64,2,opt,name=by,proto3" json:"by,omitempty"`
 	RequestId *RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// If this call creates the key, it expires after so many milliseconds; 0 for never. An existing key keeps its TTL.
-	// FAILED_PRECONDITION until the cluster version is 6. A node of release 0.2 ignores this field.
 	TtlMs         uint64 `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1448,8 +1445,7 @@ type BatchGetRequest struct {
 	// At most 1,000.
 	Keys        [][]byte     `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	Consistency *Consistency `protobuf:"bytes,2,opt,name=consistency,proto3" json:"consistency,omitempty"`
-	// Reads all keys at one point in time. It is linearizable, so `consistency` must have no kind. It needs cluster
-	// version 11. Nodes of release 0.3 and earlier ignore it, so check that the response repeats it.
+	// Reads all keys at one point in time. It is linearizable, so `consistency` must have no kind.
 	Atomic        bool `protobuf:"varint,3,opt,name=atomic,proto3" json:"atomic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1509,8 +1505,9 @@ func (x *BatchGetRequest) GetAtomic() bool {
 type BatchGetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each key, in their order.
-	Results       []*KeyResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
-	Atomic        bool         `protobuf:"varint,2,opt,name=atomic,proto3" json:"atomic,omitempty"`
+	Results []*KeyResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	// That of the request. It is repeated only because the clients of release 0.7 check it.
+	Atomic        bool `protobuf:"varint,2,opt,name=atomic,proto3" json:"atomic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1658,8 +1655,7 @@ type BatchWriteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1,000, with 2 MiB of keys and values.
 	Writes []*BatchWriteRequest_Write `protobuf:"bytes,1,rep,name=writes,proto3" json:"writes,omitempty"`
-	// By default all writes are done or none is. If true, each write is done for itself. Below cluster version 14, the
-	// values of conditions count towards the 2 MiB of an atomic batch whose keys are in several shards.
+	// By default all writes are done or none is. If true, each write is done for itself.
 	NotAtomic     bool       `protobuf:"varint,2,opt,name=not_atomic,json=notAtomic,proto3" json:"not_atomic,omitempty"`
 	RequestId     *RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1773,8 +1769,7 @@ type ScanRequest struct {
 	// How long the next message may take when the last one is taken: 5 s if absent, at most 30 s.
 	MessageTimeoutMs uint32    `protobuf:"varint,4,opt,name=message_timeout_ms,json=messageTimeoutMs,proto3" json:"message_timeout_ms,omitempty"`
 	Range            *KeyRange `protobuf:"bytes,5,opt,name=range,proto3" json:"range,omitempty"`
-	// Scans a snapshot of the whole cluster. It needs cluster version 11, and older nodes ignore it, as they do `range`.
-	// A cluster takes one snapshot per second, and further ones wait.
+	// Scans a snapshot of the whole cluster. A cluster takes one snapshot per second, and further ones wait.
 	Snapshot      bool `protobuf:"varint,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1856,7 +1851,7 @@ type ScanResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the order of their keys, also from one message to the next. There is at least one message.
 	Entries []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
-	// Those of the request, in every message.
+	// Those of the request, in every message. They are repeated only because the clients of release 0.7 check them.
 	Range         *KeyRange `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
 	Snapshot      bool      `protobuf:"varint,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2371,7 +2366,7 @@ type GetLimitsResponse struct {
 	UnackedWrites uint32 `protobuf:"varint,9,opt,name=unacked_writes,json=unackedWrites,proto3" json:"unacked_writes,omitempty"`
 	SessionCalls  uint32 `protobuf:"varint,10,opt,name=session_calls,json=sessionCalls,proto3" json:"session_calls,omitempty"`
 	SessionWrites uint32 `protobuf:"varint,11,opt,name=session_writes,json=sessionWrites,proto3" json:"session_writes,omitempty"`
-	// The cluster version in force, for callers that may not read the status. 0 if the node does not say.
+	// The cluster version in force, for callers that may not read the status.
 	ClusterVersion uint32 `protobuf:"varint,12,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2598,7 +2593,7 @@ type Routes struct {
 	Shards []*Routes_Shard `protobuf:"bytes,3,rep,name=shards,proto3" json:"shards,omitempty"`
 	// Who should answer at each of `nodes`. From where the client is, an address may lead to another cluster. So on each
 	// connection to such an address, first send a call without a request, and go on only if the `sender` of its routes
-	// has this node_id, and this process_id if there is one. Releases up to 0.3 send neither field.
+	// has this node_id, and this process_id if there is one.
 	Identities    []*Routes_Identity `protobuf:"bytes,4,rep,name=identities,proto3" json:"identities,omitempty"`
 	Sender        *Routes_Identity   `protobuf:"bytes,5,opt,name=sender,proto3" json:"sender,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3415,7 +3410,7 @@ type TxnResponse_Result struct {
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// The number of keys that a delete removed.
 	Deleted uint32 `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	// The key's shard, and its revision after the transaction. Nodes of release 0.3 and earlier leave both 0.
+	// The key's shard, and its revision after the transaction.
 	Shard         uint32 `protobuf:"varint,5,opt,name=shard,proto3" json:"shard,omitempty"`
 	Revision      uint64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields

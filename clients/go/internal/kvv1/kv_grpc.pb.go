@@ -82,8 +82,7 @@ type KvServiceClient interface {
 	// if the values exceed 2 MiB together.
 	BatchGet(ctx context.Context, in *BatchGetRequest, opts ...grpc.CallOption) (*BatchGetResponse, error)
 	// Writes up to 1,000 keys: all or none of them, or each for itself.
-	// FAILED_PRECONDITION when nothing was written since a condition does not hold; also, without a KeyState, when an
-	// atomic batch has keys in several slots and the cluster version is below 11.
+	// FAILED_PRECONDITION when nothing was written since a condition does not hold.
 	BatchWrite(ctx context.Context, in *BatchWriteRequest, opts ...grpc.CallOption) (*BatchWriteResponse, error)
 	// Gives all keys that begin with a prefix and lie in a range, in byte order over the whole key space. What a shard
 	// gives is of one moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads
@@ -97,10 +96,10 @@ type KvServiceClient interface {
 	SetTtl(ctx context.Context, in *SetTtlRequest, opts ...grpc.CallOption) (*SetTtlResponse, error)
 	// Evaluates comparisons, and then runs the success or the failure operations, all atomically and strictly
 	// serializable.
-	// The keys may be anywhere; below cluster version 11 they need the same {tag}. Comparisons that do not hold are no
-	// error. Nothing was done after NOT_FOUND, for a lease that has ended; OUT_OF_RANGE, if the gets would return more
+	// The keys may be anywhere. Comparisons that do not hold are no error.
+	// Nothing was done after NOT_FOUND, for a lease that has ended; OUT_OF_RANGE, if the gets would return more
 	// than 64 KiB or the range deletes match more than 1,000 keys or 512 KiB of keys; or FAILED_PRECONDITION, if an
-	// increment is impossible or the cluster version is too low. None of these carries a KeyState.
+	// increment is impossible. None of these carries a KeyState.
 	Txn(ctx context.Context, in *TxnRequest, opts ...grpc.CallOption) (*TxnResponse, error)
 	// Deletes the keys with a prefix, up to 1,000 in a call; it is not atomic. Call it again with each `next_token` until
 	// that is empty. The first call only fixes the starting point: keys written later are spared, so every call may be
@@ -289,8 +288,7 @@ type KvServiceServer interface {
 	// if the values exceed 2 MiB together.
 	BatchGet(context.Context, *BatchGetRequest) (*BatchGetResponse, error)
 	// Writes up to 1,000 keys: all or none of them, or each for itself.
-	// FAILED_PRECONDITION when nothing was written since a condition does not hold; also, without a KeyState, when an
-	// atomic batch has keys in several slots and the cluster version is below 11.
+	// FAILED_PRECONDITION when nothing was written since a condition does not hold.
 	BatchWrite(context.Context, *BatchWriteRequest) (*BatchWriteResponse, error)
 	// Gives all keys that begin with a prefix and lie in a range, in byte order over the whole key space. What a shard
 	// gives is of one moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads
@@ -304,10 +302,10 @@ type KvServiceServer interface {
 	SetTtl(context.Context, *SetTtlRequest) (*SetTtlResponse, error)
 	// Evaluates comparisons, and then runs the success or the failure operations, all atomically and strictly
 	// serializable.
-	// The keys may be anywhere; below cluster version 11 they need the same {tag}. Comparisons that do not hold are no
-	// error. Nothing was done after NOT_FOUND, for a lease that has ended; OUT_OF_RANGE, if the gets would return more
+	// The keys may be anywhere. Comparisons that do not hold are no error.
+	// Nothing was done after NOT_FOUND, for a lease that has ended; OUT_OF_RANGE, if the gets would return more
 	// than 64 KiB or the range deletes match more than 1,000 keys or 512 KiB of keys; or FAILED_PRECONDITION, if an
-	// increment is impossible or the cluster version is too low. None of these carries a KeyState.
+	// increment is impossible. None of these carries a KeyState.
 	Txn(context.Context, *TxnRequest) (*TxnResponse, error)
 	// Deletes the keys with a prefix, up to 1,000 in a call; it is not atomic. Call it again with each `next_token` until
 	// that is empty. The first call only fixes the starting point: keys written later are spared, so every call may be

@@ -106,7 +106,7 @@ type TopicInfo struct {
 	// As in CreateTopicRequest.
 	MaxAgeMs uint64 `protobuf:"varint,6,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
 	MaxBytes uint64 `protobuf:"varint,7,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	// The size of the kept messages' data and subjects. Absent while it is not known, as on release 0.3.
+	// The size of the kept messages' data and subjects. Absent for a topic of release 0.3, until that is counted.
 	Bytes *uint64 `protobuf:"varint,8,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
 	// Only stored, like `index`: `last` when the topic was created. It tells the topic from earlier ones of its name.
 	Incarnation uint64 `protobuf:"varint,14,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
@@ -230,8 +230,8 @@ type CreateTopicRequest struct {
 	// Older messages are deleted, whether they were consumed or not. 0 means 1,000,000.
 	MaxMessages uint64          `protobuf:"varint,2,opt,name=max_messages,json=maxMessages,proto3" json:"max_messages,omitempty"`
 	RequestId   *actorv1.CallId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Further limits, where 0 means none. They need cluster version 11, and release 0.3 ignores them. An age is at least
-	// a second. Bytes are counted as in TopicInfo, and an append that is larger than `max_bytes` fails with OUT_OF_RANGE.
+	// Further limits, where 0 means none. An age is at least a second. Bytes are counted as in TopicInfo, and an
+	// append that is larger than `max_bytes` fails with OUT_OF_RANGE.
 	MaxAgeMs      uint64 `protobuf:"varint,4,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
 	MaxBytes      uint64 `protobuf:"varint,5,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -668,8 +668,8 @@ type AppendRequest struct {
 	Messages  []*StoredMessage `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
 	RequestId *actorv1.CallId  `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// For at least 24 hours, a repeat by any client gets the first result and appends nothing. ALREADY_EXISTS if its
-	// messages differ. At most 256 bytes. Send it with AppendOnce. Needs cluster version 12. A failed append does not use
-	// up its key, and a topic that is created again knows no earlier key. Each user has keys of its own.
+	// messages differ. At most 256 bytes. Send it with AppendOnce. A failed append does not use up its key, and a topic
+	// that is created again knows no earlier key. Each user has keys of its own.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -882,9 +882,9 @@ type FetchResponse struct {
 	Next uint64 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
 	// The number of messages that retention had deleted before they could be fetched.
 	Skipped uint64 `protobuf:"varint,3,opt,name=skipped,proto3" json:"skipped,omitempty"`
-	// The cursor of `consumer`; 0 if it has none. Absent from release 0.3, which ignores `if_cursor`.
+	// The cursor of `consumer`; 0 if it has none.
 	Cursor *uint64 `protobuf:"varint,4,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
-	// How often that cursor had been rewound. Absent from release 0.3, and from some responses without messages.
+	// How often that cursor had been rewound. Absent from some responses without messages.
 	Rewinds       *uint64 `protobuf:"varint,5,opt,name=rewinds,proto3,oneof" json:"rewinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1052,7 +1052,7 @@ func (x *CommitCursorRequest) GetIfRewinds() uint64 {
 
 type CommitCursorResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cursor after this call. Absent from release 0.3, which ignores `if_cursor`.
+	// The cursor after this call.
 	Cursor        *uint64 `protobuf:"varint,1,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

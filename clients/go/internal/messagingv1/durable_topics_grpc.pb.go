@@ -47,7 +47,7 @@ const (
 type DurableTopicServiceClient interface {
 	// Leaves an existing topic as it is.
 	CreateTopic(ctx context.Context, in *CreateTopicRequest, opts ...grpc.CallOption) (*CreateTopicResponse, error)
-	// Changes the retention. Messages beyond the new limits are deleted. Needs cluster version 11.
+	// Changes the retention. Messages beyond the new limits are deleted.
 	UpdateTopic(ctx context.Context, in *UpdateTopicRequest, opts ...grpc.CallOption) (*TopicInfo, error)
 	// Deletes the topic with its messages and consumers. A new topic of that name continues the numbering.
 	DeleteTopic(ctx context.Context, in *DeleteTopicRequest, opts ...grpc.CallOption) (*DeleteTopicResponse, error)
@@ -57,7 +57,7 @@ type DurableTopicServiceClient interface {
 	ListTopics(ctx context.Context, in *ListTopicsRequest, opts ...grpc.CallOption) (*ListTopicsResponse, error)
 	// Appends all messages or none, and replies once they are committed.
 	Append(ctx context.Context, in *AppendRequest, opts ...grpc.CallOption) (*AppendResponse, error)
-	// Append with a required `idempotency_key`. Release 0.4 lacks this method, whereas its Append would ignore the key.
+	// Append with a required `idempotency_key`.
 	AppendOnce(ctx context.Context, in *AppendRequest, opts ...grpc.CallOption) (*AppendResponse, error)
 	// Returns as soon as there are messages, or after `wait_ms` without any.
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
@@ -67,7 +67,7 @@ type DurableTopicServiceClient interface {
 	DeleteConsumer(ctx context.Context, in *DeleteConsumerRequest, opts ...grpc.CallOption) (*DeleteConsumerResponse, error)
 	// Makes the cluster run a consumer, which sends each message once, and in order, to the durable actor of its subject.
 	// It may be repeated. ALREADY_EXISTS if the consumer feeds another type or method. It needs the permissions to
-	// subscribe to the topic and to call the whole type, and cluster version 15.
+	// subscribe to the topic and to call the whole type.
 	CreateFeed(ctx context.Context, in *CreateFeedRequest, opts ...grpc.CallOption) (*CreateFeedResponse, error)
 }
 
@@ -202,7 +202,7 @@ func (c *durableTopicServiceClient) CreateFeed(ctx context.Context, in *CreateFe
 type DurableTopicServiceServer interface {
 	// Leaves an existing topic as it is.
 	CreateTopic(context.Context, *CreateTopicRequest) (*CreateTopicResponse, error)
-	// Changes the retention. Messages beyond the new limits are deleted. Needs cluster version 11.
+	// Changes the retention. Messages beyond the new limits are deleted.
 	UpdateTopic(context.Context, *UpdateTopicRequest) (*TopicInfo, error)
 	// Deletes the topic with its messages and consumers. A new topic of that name continues the numbering.
 	DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error)
@@ -212,7 +212,7 @@ type DurableTopicServiceServer interface {
 	ListTopics(context.Context, *ListTopicsRequest) (*ListTopicsResponse, error)
 	// Appends all messages or none, and replies once they are committed.
 	Append(context.Context, *AppendRequest) (*AppendResponse, error)
-	// Append with a required `idempotency_key`. Release 0.4 lacks this method, whereas its Append would ignore the key.
+	// Append with a required `idempotency_key`.
 	AppendOnce(context.Context, *AppendRequest) (*AppendResponse, error)
 	// Returns as soon as there are messages, or after `wait_ms` without any.
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
@@ -222,7 +222,7 @@ type DurableTopicServiceServer interface {
 	DeleteConsumer(context.Context, *DeleteConsumerRequest) (*DeleteConsumerResponse, error)
 	// Makes the cluster run a consumer, which sends each message once, and in order, to the durable actor of its subject.
 	// It may be repeated. ALREADY_EXISTS if the consumer feeds another type or method. It needs the permissions to
-	// subscribe to the topic and to call the whole type, and cluster version 15.
+	// subscribe to the topic and to call the whole type.
 	CreateFeed(context.Context, *CreateFeedRequest) (*CreateFeedResponse, error)
 	mustEmbedUnimplementedDurableTopicServiceServer()
 }

@@ -538,7 +538,7 @@ type SubscribeRequest_Open struct {
 	// The name to which direct messages are addressed. At most 128 bytes. It need not be unique.
 	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
 	// A random ID of at most 128 bytes, which a subscriber repeats when it reconnects. For an acknowledged publish,
-	// subscriptions with the same ID count as one. Release 0.5 ignores it.
+	// subscriptions with the same ID count as one.
 	SubscriberId  string `protobuf:"bytes,4,opt,name=subscriber_id,json=subscriberId,proto3" json:"subscriber_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

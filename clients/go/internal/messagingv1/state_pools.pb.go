@@ -29,8 +29,7 @@ type CreateStatePoolRequest struct {
 	Pool  string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
 	// A JSON object. Empty means {}.
 	InitialJson string `protobuf:"bytes,2,opt,name=initial_json,json=initialJson,proto3" json:"initial_json,omitempty"`
-	// The largest size of the document as compact JSON. 0 means 512 KiB. Up to 64 MiB, but more than 512 KiB needs
-	// cluster version 11.
+	// The largest size of the document as compact JSON. 0 means 512 KiB. Up to 64 MiB.
 	QuotaBytes    uint64          `protobuf:"varint,3,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
 	RequestId     *actorv1.CallId `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields

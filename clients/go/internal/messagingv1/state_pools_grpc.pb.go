@@ -42,7 +42,7 @@ const (
 type StatePoolServiceClient interface {
 	// Leaves an existing pool as it is.
 	CreateStatePool(ctx context.Context, in *CreateStatePoolRequest, opts ...grpc.CallOption) (*CreateStatePoolResponse, error)
-	// OUT_OF_RANGE if the document is larger than the new quota. The version stays. Needs cluster version 11.
+	// OUT_OF_RANGE if the document is larger than the new quota. The version stays.
 	SetStatePoolQuota(ctx context.Context, in *SetStatePoolQuotaRequest, opts ...grpc.CallOption) (*SetStatePoolQuotaResponse, error)
 	// Deletes the pool with its document. A new pool of that name continues the versions.
 	DeleteStatePool(ctx context.Context, in *DeleteStatePoolRequest, opts ...grpc.CallOption) (*DeleteStatePoolResponse, error)
@@ -52,7 +52,7 @@ type StatePoolServiceClient interface {
 	GetState(ctx context.Context, in *GetStateRequest, opts ...grpc.CallOption) (*StateValue, error)
 	// Lists the keys of the object at a path, whatever its size. Each page is a linearizable read, and a key that exists
 	// throughout is listed once. A missing path has no keys. FAILED_PRECONDITION if the value is not an object.
-	// The order is unspecified. ABORTED if the object is replaced more than 30 times meanwhile. Needs cluster version 12.
+	// The order is unspecified. ABORTED if the object is replaced more than 30 times meanwhile.
 	ListStateKeys(ctx context.Context, in *ListStateKeysRequest, opts ...grpc.CallOption) (*ListStateKeysResponse, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
 	// for its operation. OUT_OF_RANGE if the document would exceed its quota, or the update would rewrite too much for one
@@ -171,7 +171,7 @@ type StatePoolService_WatchStateClient = grpc.ServerStreamingClient[StateValue]
 type StatePoolServiceServer interface {
 	// Leaves an existing pool as it is.
 	CreateStatePool(context.Context, *CreateStatePoolRequest) (*CreateStatePoolResponse, error)
-	// OUT_OF_RANGE if the document is larger than the new quota. The version stays. Needs cluster version 11.
+	// OUT_OF_RANGE if the document is larger than the new quota. The version stays.
 	SetStatePoolQuota(context.Context, *SetStatePoolQuotaRequest) (*SetStatePoolQuotaResponse, error)
 	// Deletes the pool with its document. A new pool of that name continues the versions.
 	DeleteStatePool(context.Context, *DeleteStatePoolRequest) (*DeleteStatePoolResponse, error)
@@ -181,7 +181,7 @@ type StatePoolServiceServer interface {
 	GetState(context.Context, *GetStateRequest) (*StateValue, error)
 	// Lists the keys of the object at a path, whatever its size. Each page is a linearizable read, and a key that exists
 	// throughout is listed once. A missing path has no keys. FAILED_PRECONDITION if the value is not an object.
-	// The order is unspecified. ABORTED if the object is replaced more than 30 times meanwhile. Needs cluster version 12.
+	// The order is unspecified. ABORTED if the object is replaced more than 30 times meanwhile.
 	ListStateKeys(context.Context, *ListStateKeysRequest) (*ListStateKeysResponse, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
 	// for its operation. OUT_OF_RANGE if the document would exceed its quota, or the update would rewrite too much for one

@@ -23,13 +23,8 @@ absl::Status NoSuchPosition(const Routes& routes, uint32_t position) {
   return coming ? absl::UnavailableError(message) : absl::InvalidArgumentError(message);
 }
 
-absl::StatusOr<ShardId> ShardOfMoment(const Routes& routes, uint64_t moment, uint32_t position) {
+absl::StatusOr<ShardId> ShardOfMoment(const Routes& routes, uint64_t moment) {
   const ShardMap map = routes.shard_map();
-  // Until a split is ordered, the view may be one of release 0.5, and positions are the shards' numbers.
-  if (map.size() == map.founding() && routes.shared_map()->wanted_shards == 0) {
-    if (!map.IsLive(position)) return NoSuchPosition(routes, position);
-    return static_cast<ShardId>(position);
-  }
   if (map.IsValid(ShardOfView(moment))) return ShardOfView(moment);
   return absl::AbortedError("the read snapshot is unknown; read the shard again");
 }

@@ -14,7 +14,7 @@ namespace troupe {
 // The error for a position beyond the last shard.
 absl::Status NoSuchPosition(const Routes& routes, uint32_t position);
 // The shard that a moment was given for, which may have split since.
-absl::StatusOr<ShardId> ShardOfMoment(const Routes& routes, uint64_t moment, uint32_t position);
+absl::StatusOr<ShardId> ShardOfMoment(const Routes& routes, uint64_t moment);
 
 // The place of a verification is a log index, and is void once the positions have shifted: its index is then 0.
 uint64_t PlaceOfIndex(ShardMap map, uint64_t index);

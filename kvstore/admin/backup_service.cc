@@ -129,8 +129,8 @@ struct HeldBuckets {
 };
 
 // The buckets whose keys may be read from a moment.
-absl::StatusOr<HeldBuckets> BucketsOfMoment(const Router& router, uint64_t moment, uint32_t position) {
-  const absl::StatusOr<ShardId> shard = ShardOfMoment(router.routes(), moment, position);
+absl::StatusOr<HeldBuckets> BucketsOfMoment(const Router& router, uint64_t moment) {
+  const absl::StatusOr<ShardId> shard = ShardOfMoment(router.routes(), moment);
   if (!shard.ok()) return shard.status();
   const SlotRange slots = router.map().RangeOf(*shard);
   const auto first = static_cast<uint32_t>(slots.first / kSlotsPerBucket);
@@ -138,12 +138,11 @@ absl::StatusOr<HeldBuckets> BucketsOfMoment(const Router& router, uint64_t momen
 }
 
 // Checks what the requests of a pass over a shard have in common.
-absl::StatusOr<HeldBuckets> BucketsOfPass(const Router& router, uint64_t moment, uint32_t position,
-                                          const std::string& cursor) {
+absl::StatusOr<HeldBuckets> BucketsOfPass(const Router& router, uint64_t moment, const std::string& cursor) {
   if (cursor.size() > kMaxPassCursorBytes) {
     return absl::InvalidArgumentError("the cursor is too long; pass that of the previous response");
   }
-  return BucketsOfMoment(router, moment, position);
+  return BucketsOfMoment(router, moment);
 }
 
 kv::v1::HoldShardResponse HeldShardOf(const ScanResult& scan, SlotRange slots) {
@@ -315,8 +314,7 @@ void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration ti
 
 void BackupService::ReadShard(const kv::v1::ReadShardRequest& request, Duration timeout,
                               Done<kv::v1::ReadShardResponse> done) {
-  const absl::StatusOr<HeldBuckets> buckets =
-      BucketsOfPass(router_, request.moment(), request.shard(), request.cursor());
+  const absl::StatusOr<HeldBuckets> buckets = BucketsOfPass(router_, request.moment(), request.cursor());
   if (!buckets.ok()) return done(buckets.status());
   const auto in_shard = [&](uint32_t bucket) { return buckets->Contains(bucket); };
   const auto& skipped = request.skip_buckets();
@@ -339,8 +337,7 @@ void BackupService::ReadShard(const kv::v1::ReadShardRequest& request, Duration 
 
 void BackupService::HashShard(const kv::v1::HashShardRequest& request, Duration timeout,
                               Done<kv::v1::HashShardResponse> done) {
-  const absl::StatusOr<HeldBuckets> buckets =
-      BucketsOfPass(router_, request.moment(), request.shard(), request.cursor());
+  const absl::StatusOr<HeldBuckets> buckets = BucketsOfPass(router_, request.moment(), request.cursor());
   if (!buckets.ok()) return done(buckets.status());
   if (std::cmp_not_equal(request.hashes_size(), request.cursor().empty() ? 0 : buckets->count)) {
     return done(absl::InvalidArgumentError("pass the cursor and all hashes of the previous response, or neither"));
@@ -376,7 +373,7 @@ void BackupService::RestoreKeys(const kv::v1::RestoreKeysRequest& request, Durat
 void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request, Duration timeout,
                                    Done<kv::v1::ReadSystemRowsResponse> done) {
   const uint64_t view = request.moment();
-  const absl::StatusOr<HeldBuckets> buckets = BucketsOfMoment(router_, view, request.shard());
+  const absl::StatusOr<HeldBuckets> buckets = BucketsOfMoment(router_, view);
   if (!buckets.ok()) return done(buckets.status());
   const absl::StatusOr<SystemKind> after_kind = KindFromRequest(request.after_kind());
   if (!after_kind.ok()) return done(after_kind.status());

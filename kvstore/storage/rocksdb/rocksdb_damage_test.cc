@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
+#include "kvstore/keyspace/content_hash.h"
 #include "kvstore/storage/bucket_reads.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 #include "kvstore/storage/testing/stores_fixture.h"

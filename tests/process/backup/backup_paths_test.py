@@ -122,7 +122,6 @@ class BackupPathsTest(node.NodeTest):
         self.assertFalse(stub.ReadShard(read(skip_buckets=range(512, 1024)), timeout=node.DEADLINE).keys)
         invalid = grpc.StatusCode.INVALID_ARGUMENT
         for request in (
-            read(shard=2),
             read(cursor=bytes(5000)),
             read(skip_buckets=[511]),
             read(skip_buckets=[512] * 513),

@@ -21,7 +21,7 @@ trap 'rm -rf "$work"' EXIT
 {"key": "Grüße 😀", "value": "\"\\\n\t\u0000\u001b\u007f\u2028"}
 {"key_base64": "AP8K", "value_base64": "/v8AAQ=="}
 KEYS
-# A feed gives the backup format 7.
+# A topic with a feed gives the backup some rows of actors.
 "$troupe" -c 'topic create orders; topic feed orders count --to=counter --method=Add' >/dev/null
 "$troupe" backup "$work/backup"
 "$troupe" export >"$work/export.jsonl"

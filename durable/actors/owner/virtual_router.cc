@@ -185,6 +185,8 @@ absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
   return IsUserMessage(call) ? PrepareUserMessage(hosts_, call) : absl::OkStatus();
 }
 
+ShardMap VirtualRouter::shard_map() const { return router_.map(); }
+
 ShardId VirtualRouter::ShardOf(const std::string& actor) const { return router_.map().ShardOf(ActorKeys(actor).tag()); }
 
 std::string VirtualRouter::OwnerOf(const std::string& actor) const {

@@ -54,6 +54,7 @@ class VirtualRouter final : public VirtualCalls {
   // it at another node.
   void SetCutOff(bool cut_off) { cut_off_ = cut_off; }
 
+  ShardMap shard_map() const;
   ShardId ShardOf(const std::string& actor) const;
   // The node that leads the actor's shard, as far as this node knows; empty if it knows none.
   std::string OwnerOf(const std::string& actor) const;

@@ -118,6 +118,11 @@ func (a *acquisition) run(ctx context.Context, wait time.Duration) (*Lock, error
 			if shared = a.token == 0; shared && wait > 0 {
 				err = a.awaitRelease(ctx, response.Entry)
 			}
+		} else if errors.Is(err, ErrNotFound) && a.token == 0 && wait > 0 {
+			// Either the lease has ended, or another of its users has left the place during the poll.
+			a.forget()
+			_, err = unary(ctx, a.lease.client, readOnly, kvv1.NewLeaseServiceClient, kvv1.LeaseServiceClient.Describe,
+				&kvv1.DescribeLeaseRequest{Lease: uint64(a.lease.ID)})
 		}
 		switch {
 		case held.Err() != nil:

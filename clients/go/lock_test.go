@@ -25,6 +25,7 @@ type lockNode struct {
 	version    atomic.Uint64
 	renewals   atomic.Int32
 	releases   atomic.Int32
+	leaseEnded atomic.Bool
 	// The methods that get no answer.
 	frozen atomic.Pointer[map[string]bool]
 	// If set, they answer Acquire and Release.
@@ -57,6 +58,10 @@ func (n *lockNode) start(t *testing.T) *Client {
 			return stream.SendMsg(&kvv1.GrantLeaseResponse{Lease: 1, TtlMs: request.TtlMs})
 		case kvv1.LeaseService_KeepAlive_FullMethodName:
 			n.renewals.Add(1)
+		case kvv1.LeaseService_Describe_FullMethodName:
+			if n.leaseEnded.Load() {
+				return statusWith(codes.NotFound).Err()
+			}
 		case kvv1.LockService_Release_FullMethodName:
 			n.releases.Add(1)
 			if request := new(kvv1.ReleaseLockRequest); n.release != nil && stream.RecvMsg(request) == nil {
@@ -448,6 +453,19 @@ func TestRefusedAcquireGoesOnUnderANewID(t *testing.T) {
 		if err != nil || lock.Token != 7 || clientIDs() != want || n.releases.Load() != 0 {
 			t.Error(want, err, clientIDs(), n.releases.Load())
 		}
+	}
+}
+
+// A node answers so if another user of the lease has left the place during the request.
+func TestAcquireThatFindsNoPlaceJoinsAgainWhileTheLeaseExists(t *testing.T) {
+	n, lease, clientIDs := scriptedLock(t, pollStep{err: statusWith(codes.NotFound).Err()}, place(true, false))
+	if _, err := lease.Lock(within(t, silenceLimit), "job"); err != nil || clientIDs() != "aa" || n.releases.Load() != 0 {
+		t.Fatal(err, clientIDs(), n.releases.Load())
+	}
+	n, lease, clientIDs = scriptedLock(t, pollStep{err: statusWith(codes.NotFound).Err()}, place(true, false))
+	n.leaseEnded.Store(true)
+	if _, err := lease.Lock(within(t, silenceLimit), "job"); !errors.Is(err, ErrNotFound) || clientIDs() != "a" {
+		t.Fatal(err, clientIDs())
 	}
 }
 

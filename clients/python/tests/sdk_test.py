@@ -579,6 +579,25 @@ class SharedLeaseTest(ScriptedNode):
         refused.set()
         self.assertGreater((await waiting).token, first.token)
 
+    async def test_it_joins_again_if_another_user_has_left_the_place_during_its_request(self):
+        async def describe(*_):
+            return coordination_pb2.DescribeLeaseResponse()
+
+        self.serve("Describe", coordination_pb2.DescribeLeaseRequest, describe)
+        self.failures = ["NOT_FOUND"]
+        self.place = 77
+        waiting = asyncio.create_task(self.client.lock("l", lease=self.lease, wait=30))
+        await until(lambda: self.reads or waiting.done())
+        self.place = 0
+        self.assertEqual((await waiting).token, self.place)
+
+    async def test_it_does_not_join_again_with_a_lease_that_has_ended(self):
+        self.serve("Describe", coordination_pb2.DescribeLeaseRequest, lambda _, context: fail(context, "NOT_FOUND"))
+        self.failures = ["NOT_FOUND"]
+        with self.assertRaises(troupe.NotFoundError):
+            await self.client.lock("l", lease=self.lease, wait=30)
+        self.assertEqual(len(self.polls), 1)
+
     async def test_the_first_poll_of_a_new_request_id_does_not_wait(self):
         self.place = 77
         waiting = asyncio.create_task(self.client.lock("l", lease=self.lease, wait=30))

@@ -32,6 +32,7 @@ from .errors import (
 _GRANT = Rpc("/troupe.kv.v1.LeaseService/Grant", pb.GrantLeaseResponse, Retry.WRITE)
 _KEEP_ALIVE = Rpc("/troupe.kv.v1.LeaseService/KeepAlive", pb.KeepLeaseAliveResponse)
 _REVOKE = Rpc("/troupe.kv.v1.LeaseService/Revoke", pb.RevokeLeaseResponse, Retry.WRITE)
+_DESCRIBE = Rpc("/troupe.kv.v1.LeaseService/Describe", pb.DescribeLeaseResponse)
 _ACQUIRE = Rpc("/troupe.kv.v1.LockService/Acquire", pb.AcquireLockResponse, Retry.WRITE)
 _RELEASE = Rpc("/troupe.kv.v1.LockService/Release", pb.ReleaseLockResponse, Retry.WRITE)
 _GET = Rpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse)
@@ -272,7 +273,7 @@ class AsyncLock(Claim):
         backoff = pauses(1)
         answered = False
         try:
-            acquired, answered = await self._poll(0, limit()), True
+            acquired, answered = await self._join(limit), True
             while not acquired and self.lease.alive:
                 if (hold := min(give_up - time.monotonic(), _LOCK_POLL)) <= 0:
                     if self._foreign_token:
@@ -286,8 +287,7 @@ class AsyncLock(Claim):
                     elif self.token:
                         acquired = await self._poll(hold, limit(hold))
                     else:
-                        # The entry that it would wait with may not be its own.
-                        acquired = await self._poll(0, limit())
+                        acquired = await self._join(limit)
             if not self.lease.alive:
                 raise NotFoundError(f"lease {self.lease.id:016x} was lost while it waited for {self._name!r}")
             self._confirmed = _now()
@@ -310,6 +310,15 @@ class AsyncLock(Claim):
         """What an earlier attempt has left in the queue would look like the place of another user of the lease."""
         for orphan in [each for each in self.lease._orphans if each._queue == self._queue]:
             await orphan._leave(timeout())
+
+    async def _join(self, timeout: Callable[[], float]) -> bool:
+        """It does not wait at the node, because the entry that it would wait with may not be its own."""
+        while True:
+            with contextlib.suppress(NotFoundError):
+                return await self._poll(0, timeout())
+            # Either the lease has ended, and this raises, or another of its users has left the place during the poll.
+            await self._connection.call(_DESCRIBE, pb.DescribeLeaseRequest(lease=self.lease.id), timeout())
+            self._id.renew()
 
     async def _poll(self, hold: float, timeout: Duration | None) -> bool:
         self._request.wait_ms = math.ceil(hold * 1000)

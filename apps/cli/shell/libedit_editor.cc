@@ -71,7 +71,8 @@ class LibeditEditor final : public LineEditor {
     el_set(editor_, EL_BIND, "^Xd", "ed-delete-next-char", nullptr);
     // Otherwise libedit takes lines as the terminal's driver gives them.
     int edits = 0;
-    if (isatty(fileno(screen_)) && el_get(editor_, EL_EDITMODE, &edits) == 0 && edits != 0) {
+    edits_ = isatty(fileno(screen_)) && el_get(editor_, EL_EDITMODE, &edits) == 0 && edits != 0;
+    if (edits_) {
       el_set(editor_, EL_GETCFN, &LibeditEditor::OnRead);
       const char* const terminal = std::getenv("TERM");
       marks_pastes_ = terminal != nullptr && std::string_view(terminal) != "dumb";
@@ -91,6 +92,8 @@ class LibeditEditor final : public LineEditor {
     prompt_ = prompt;
     cleared_ = invalid_ = false;
     int size = 0;
+    // libedit would show the prompt first, and until then the terminal's driver would echo and edit what is pasted.
+    if (edits_) el_set(editor_, EL_PREP_TERM, 1);
     MarkPastes(true);
     const char* const text = el_gets(editor_, &size);
     MarkPastes(false);
@@ -239,6 +242,7 @@ class LibeditEditor final : public LineEditor {
   // Whether Ctrl-C ended the line being read.
   bool cleared_ = false;
   bool invalid_ = false;  // the line being read has lost some of its input
+  bool edits_ = false;    // whether libedit edits the lines, and not the terminal's driver
   bool marks_pastes_ = false;
   KeyReader reader_{STDIN_FILENO};
   std::wstring keys_;  // what libedit has yet to read of the last keystroke

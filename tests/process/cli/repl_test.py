@@ -32,12 +32,13 @@ class ReplTest(node.NodeTest):
         shown = repr(self.screen.before) if self.screen else "nothing"
         return "on the screen since what was seen last: %s\n%s" % (shown, super().circumstances())
 
-    def start_repl(self, *flags, endpoint=None, term="xterm"):
+    def start_repl(self, *flags, endpoint=None, term="xterm", wrapper=()):
         environment = node.clean_environment(TERM=term, XDG_STATE_HOME=os.path.join(self.directory, "state"))
         # Debian's libedit leaves its last lines allocated at the end.
         environment["ASAN_OPTIONS"] = environment.get("ASAN_OPTIONS", "") + ":detect_leaks=0"
+        program, *words = [*wrapper, node.CLI, "--endpoint=" + (endpoint or self.n1.address)]
         self.screen = Terminal(
-            node.CLI, ["--endpoint=" + (endpoint or self.n1.address), "--timeout=%ds" % node.DEADLINE, *flags],
+            program, [*words, "--timeout=%ds" % node.DEADLINE, *flags],
             env=environment, timeout=node.DEADLINE, encoding="utf-8", dimensions=(24, 120))
         self.addCleanup(self.screen.close, force=True)
         self.screen.expect(PROMPT)
@@ -201,6 +202,12 @@ class KeyboardTest(ReplTest):
         screen.expect("OK")
         self.assertIn("\x1b[?2004l", screen.before)
         self.assertEqual((self.value(b"k"), self.value(b"long")), (value + b"\n\nend", b"v" * 5000))
+
+    def test_the_terminal_is_ready_for_a_paste_before_the_prompt_shows(self):
+        claims.require_ptrace()
+        slow_terminal = ["strace", "-D", "-o", os.devnull, "-e", "trace=ioctl", "-e", "inject=ioctl:delay_enter=30000"]
+        screen = self.start_repl(wrapper=slow_terminal)
+        self.assertEqual(termios.tcgetattr(screen.child_fd)[3] & (termios.ECHO | termios.ICANON), 0)
 
     def test_input_that_is_not_text_runs_nothing(self):
         screen = self.start_repl()

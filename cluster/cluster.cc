@@ -31,7 +31,7 @@ void Cluster::Start() {
       SpawnOptions{
           .mailbox_capacity = kMailbox, .overflow = Overflow::kDropOldest, .dispatch = Dispatch::Pinned("membership")},
       MembershipOptions{options_.self, options_.seeds, options_.swim, options_.random, options_.refused,
-                        options_.is_storage_node},
+                        options_.is_storage_node, options_.check_earlier_release},
       &directory_, &transport_, &actors_, &junk_, &memory_, &health_);
   // The name is free, since no other actor has a name on this node yet.
   (void)system_.Register("membership", membership_);

@@ -66,6 +66,9 @@ struct ClusterOptions {
   Random random = Random(0);
   // Whether this node has replicas or takes any (membership/lineage.h). Called on the membership's thread.
   std::function<bool()> is_storage_node = [] { return true; };
+  // If it is set, it gets the sender's name for all gossip from a node of this cluster with a lower
+  // swim::Config::version, on the membership's thread. An error ends this node, before the message has any effect.
+  std::function<absl::Status(const std::string& peer)> check_earlier_release = nullptr;
 };
 
 //   Threads:  any thread may call anything, but Start and Stop once each.

@@ -41,7 +41,6 @@ struct VirtualOptions {
   Duration turn_timeout = absl::Seconds(30);
   RetryPolicy retry = {};
   // For a durable type: an actor with this many unfinished messages refuses clients' tells. 0 means kMaxInboxCapacity.
-  // With any other value, tells need cluster version 12.
   uint32_t inbox_capacity = 0;
 };
 

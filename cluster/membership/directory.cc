@@ -64,15 +64,13 @@ bool Directory::IsMember(const NodeRun& run) const {
   return member != members_.end() && member->second.node.run() == run;
 }
 
-std::vector<registry::OwnerDigest> Directory::DigestFor(const std::vector<registry::OwnerDigest>& theirs) const {
-  std::set<std::string_view> named;
-  for (const registry::OwnerDigest& known : theirs) named.insert(known.owner.name);
+std::vector<registry::OwnerDigest> Directory::Digest() const {
   MutexLock lock(mutex_);
   std::vector<registry::OwnerDigest> digest;
   for (registry::OwnerDigest& known : registry_.Digest()) {
     const auto member = members_.find(known.owner.name);
     const bool gone = member == members_.end() || member->second.state == swim::State::kLeft;
-    if (!gone || Active(known.owner) || named.contains(known.owner.name)) digest.push_back(std::move(known));
+    if (!gone || Active(known.owner)) digest.push_back(std::move(known));
   }
   return digest;
 }

@@ -45,9 +45,8 @@ class Directory {
   // Whether this very run of a node is a known member, alive or not.
   bool IsMember(const NodeRun& run) const;
 
-  // As in Registry, but nodes that are gone cost no traffic. The digest omits those that have left or are forgotten,
-  // unless `theirs` has them: releases before 0.5 send all that a digest omits.
-  std::vector<registry::OwnerDigest> DigestFor(const std::vector<registry::OwnerDigest>& theirs) const;
+  // As in Registry, but nodes that are gone cost no traffic. The digest omits those that have left or are forgotten.
+  std::vector<registry::OwnerDigest> Digest() const;
   // Inactive nodes that the peer does not name are omitted, since it would drop their names each time.
   std::vector<registry::Delta> DeltasFor(std::vector<registry::OwnerDigest> theirs, size_t max_bytes) const;
 

@@ -37,7 +37,7 @@ Lineage::Lineage(const swim::Swim& swim, std::vector<std::string> seeds, uint64_
   const bool own =
       file_.ParseFromString(saved) && file_.cluster_id() == swim.cluster_id() && file_.node_id() == swim.self().id;
   if (!own) file_.Clear();
-  // The token 0 stands for a peer that sends no stamps.
+  // In a stamp, the token 0 stands for none.
   self_.set_token(std::max<uint64_t>(token, 1));
 }
 
@@ -45,6 +45,7 @@ Lineage::Stamp Lineage::StampFor(const std::string& address) const {
   Stamp stamp;
   *stamp.mutable_sender() = self_;
   stamp.set_no_replicas(!is_storage_node_());
+  stamp.set_supported_version(swim_.supported_version());
   const auto found = sessions_.find(address);
   if (found == sessions_.end()) return stamp;
   const Session& session = found->second;
@@ -60,23 +61,21 @@ Lineage::Stamp Lineage::StampFor(const std::string& address) const {
 Lineage::Effects Lineage::Receive(Instant now, swim::Message message, const std::optional<Stamp>& stamp) {
   Effects effects;
   if (refused_) return effects;
-  if (!IsFromPeer(message, stamp)) {
+  if (!stamp.has_value() || !IsFromPeer(message, *stamp)) {
     // SWIM decides about these by itself. Without them, a node that has no cluster ID yet could never join.
     effects.accepted.push_back(std::move(message));
     return effects;
   }
-  Session& session = SessionOf(message.from, stamp.has_value() ? stamp->sender().token() : 0);
-  if (stamp.has_value()) {
-    const bool needs_reply = Update(session, *stamp);
-    if (needs_reply) Send(session.node.address, swim::Gossip{}, /*reply=*/true, effects);
-  }
+  Session& session = SessionOf(message.from, stamp->sender().token());
+  const bool needs_reply = Update(session, *stamp);
+  if (needs_reply) Send(session.node.address, swim::Gossip{}, /*reply=*/true, effects);
   // A reply only carries its stamp, and has nothing for SWIM.
-  if (!stamp.has_value() || !stamp->reply()) session.held.emplace_back(now, std::move(message));
+  if (!stamp->reply()) session.held.emplace_back(now, std::move(message));
   if (session.held.size() > kMaxHeldMessages) session.held.erase(session.held.begin());
 
   const bool accepts = Accepts(session);
   ReleaseHeldMessages(now, session, accepts, effects);
-  effects.generation_reused = accepts && stamp.has_value() && ShowsReusedGeneration(*stamp);
+  effects.generation_reused = accepts && ShowsReusedGeneration(*stamp);
   ReportDivergence(now, session, effects);
   const bool is_new_process = accepts && Remember(session);
   const bool changes_raft_peers = accepts != raft_peers_.contains(session.node.address);
@@ -85,8 +84,8 @@ Lineage::Effects Lineage::Receive(Instant now, swim::Message message, const std:
   return effects;
 }
 
-bool Lineage::IsFromPeer(const swim::Message& message, const std::optional<Stamp>& stamp) const {
-  const bool from_self = stamp.has_value() && stamp->sender().token() == self_.token();
+bool Lineage::IsFromPeer(const swim::Message& message, const Stamp& stamp) const {
+  const bool from_self = stamp.sender().token() == self_.token();
   const bool same_cluster = !swim_.cluster_id().empty() && message.cluster_id == swim_.cluster_id();
   return !from_self && same_cluster && swim::IsWellFormed(message.from);
 }
@@ -201,7 +200,6 @@ bool Lineage::ClusterWasRolledBack() const {
 }
 
 void Lineage::ReportDivergence(Instant now, Session& session, Effects& effects) {
-  if (!session.sends_stamps()) return;
   const std::optional<bool> peer_passed = PeerHasPassed(session);
   // If neither side has passed, they belong to two copies of the cluster, and neither is the outdated one.
   const bool self_outdated = session.self_passed == false && peer_passed == true && !HasRival(session);
@@ -282,7 +280,7 @@ Lineage::Effects Lineage::Tick(Instant now) {
     if (!swim::IsActive(member.state) || member.node.name == swim_.self().name) return;
     const auto session = sessions_.find(member.node.address);
     if (session != sessions_.end() && Accepts(session->second)) return;
-    // A ping starts the check with this member. Unlike a bare stamp, it also gets an answer from an older release.
+    // A ping starts the check with this member.
     Send(member.node.address, swim::Ping{.target = member.node.name}, /*reply=*/false, effects);
   });
   if (now > objection_ends_) objectors_.clear();

@@ -20,7 +20,7 @@
 // stays out of Raft while the witness runs, unless it has met another storage node there already. The witness itself
 // ends if the whole cluster was rolled back, since its cluster map may be one that the others never wrote.
 //
-// A peer without stamps, of release 0.3 or older, is accepted unchecked.
+// A peer without stamps cannot be checked, so it takes no part in Raft. SWIM hears it, and can tell it why.
 #ifndef TROUPE_CLUSTER_MEMBERSHIP_LINEAGE_H_
 #define TROUPE_CLUSTER_MEMBERSHIP_LINEAGE_H_
 
@@ -81,9 +81,6 @@ class Lineage {
 
   // The check between this process and one process of a peer. It starts over when another process has the address.
   struct Session {
-    // Releases up to 0.3 send no stamps.
-    bool sends_stamps() const { return process.token() != 0; }
-
     swim::Node node;
     Mark process;                      // the peer's process, with the highest progress that it has announced
     bool no_replicas = false;          // whether its last stamp said that it is an application node
@@ -101,7 +98,7 @@ class Lineage {
   };
 
   // Whether the message is from another process of this cluster. Only such a sender has a lineage to compare.
-  bool IsFromPeer(const swim::Message& message, const std::optional<Stamp>& stamp) const;
+  bool IsFromPeer(const swim::Message& message, const Stamp& stamp) const;
   Session& SessionOf(const swim::Node& node, uint64_t token);
   // Takes in the stamp. Returns whether the peer lacks something that a reply would tell it.
   bool Update(Session& session, const Stamp& stamp) const;
@@ -117,9 +114,7 @@ class Lineage {
   // Whether this node, or a live member at another address, has the peer's directory. SWIM decides that when it joins.
   bool HasRival(const Session& session) const;
   bool BothPassed(const Session& session) const;
-  bool Accepts(const Session& session) const {
-    return !session.sends_stamps() || (BothPassed(session) && !HasRival(session));
-  }
+  bool Accepts(const Session& session) const { return BothPassed(session) && !HasRival(session); }
   bool IsSeedOrMember(const swim::Node& node) const;
   // Whether all storage nodes that this node remembers are outdated, or most of them are and run regardless.
   bool ClusterWasRolledBack() const;

@@ -21,6 +21,8 @@ struct MembershipOptions {
   // Called when this node must not go on in the cluster; ends the process.
   std::function<void(absl::Status)> refused;
   std::function<bool()> is_storage_node = [] { return true; };
+  // See ClusterOptions.
+  std::function<absl::Status(const std::string& peer)> check_earlier_release = nullptr;
 };
 
 }  // namespace troupe

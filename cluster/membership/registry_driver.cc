@@ -94,11 +94,10 @@ void RegistryDriver::Push(const std::vector<swim::Node>& live) {
   for (size_t place : DrawPlaces(kPushTo, live.size(), random_)) SendDeltas(live[place].address, {*delta});
 }
 
-void RegistryDriver::SendDigest(const std::string& peer, bool answer_with_digest,
-                                const std::vector<registry::OwnerDigest>& theirs) {
+void RegistryDriver::SendDigest(const std::string& peer, bool answer_with_digest) {
   internal::v1::ActorFrame frame = actors_.NewFrame();
   internal::v1::RegistryDigest& digest = *frame.mutable_registry_digest();
-  ToProto(directory_.DigestFor(theirs), digest);
+  ToProto(directory_.Digest(), digest);
   digest.set_answer_with_digest(answer_with_digest);
   Send(peer, frame);
 }
@@ -128,7 +127,7 @@ void RegistryDriver::Receive(const std::string& peer, const internal::v1::ActorF
     }
     // The deltas are sent even when they are empty, since a node that joins waits for them.
     SendDeltas(peer, directory_.DeltasFor(digest, kMaxDeltaBytes));
-    if (frame.registry_digest().answer_with_digest()) SendDigest(peer, /*answer_with_digest=*/false, digest);
+    if (frame.registry_digest().answer_with_digest()) SendDigest(peer, /*answer_with_digest=*/false);
     return;
   }
   for (const registry::Delta& delta : FromProto(frame.registry_deltas())) {

@@ -57,8 +57,7 @@ class RegistryDriver {
   // Sends a peer a digest of what is known here, so that it answers with what is missing here. With
   // `answer_with_digest` the peer sends its own digest too, and so gets what it lacks itself. `theirs` is the
   // digest that this one answers.
-  void SendDigest(const std::string& peer, bool answer_with_digest,
-                  const std::vector<registry::OwnerDigest>& theirs = {});
+  void SendDigest(const std::string& peer, bool answer_with_digest);
   // Sends a digest to one live peer, drawn at random.
   void SendDigestToOne(const std::vector<swim::Node>& live);
 

@@ -10,6 +10,7 @@
 #include "cluster/membership/lineage.h"
 #include "cluster/membership/membership.h"
 #include "cluster/membership/swim_wire.h"
+#include "cluster/swim/well_formed.h"
 
 namespace troupe {
 namespace {
@@ -53,6 +54,11 @@ absl::Status SwimDriver::Receive(const std::string& bytes, Context& context) {
   std::optional<Lineage::Stamp> stamp;
   absl::StatusOr<swim::Message> message = DecodeSwimMessage(bytes, &stamp);
   if (!message.ok()) return message.status();
+  if (absl::Status compatible = CheckRelease(*message, stamp.has_value() ? stamp->supported_version() : 0);
+      !compatible.ok()) {
+    options_.refused(std::move(compatible));
+    return absl::OkStatus();
+  }
   if (after_persisting_.size() >= kMaxHeldEffects) return absl::OkStatus();
   if (lineage_ == nullptr) {
     Deliver(*message, context);
@@ -60,6 +66,14 @@ absl::Status SwimDriver::Receive(const std::string& bytes, Context& context) {
     CarryOut(lineage_->Receive(context.Now(), *std::move(message), stamp), context);
   }
   return absl::OkStatus();
+}
+
+absl::Status SwimDriver::CheckRelease(const swim::Message& message, uint32_t supported_version) const {
+  if (options_.check_earlier_release == nullptr || supported_version >= options_.swim.version) return absl::OkStatus();
+  // A node that is still joining hears only from its seeds.
+  const bool own_cluster = core_.cluster_id().empty() || message.cluster_id == core_.cluster_id();
+  if (!own_cluster || message.cluster_id.empty() || !swim::IsWellFormed(message.from)) return absl::OkStatus();
+  return options_.check_earlier_release(message.from.name);
 }
 
 void SwimDriver::Deliver(const swim::Message& message, Context& context) {

@@ -99,6 +99,7 @@ class SwimDriver {
   const std::vector<swim::Node>& live() const { return live_.nodes(); }
 
  private:
+  absl::Status CheckRelease(const swim::Message& message, uint32_t supported_version) const;
   void Deliver(const swim::Message& message, Context& context);
   void CarryOut(swim::Effects effects, Context& context);
   void CarryOut(LineageEffects effects, Context& context);

@@ -188,7 +188,6 @@ class TraceReporter : public Actor<TraceReporter> {
   }
 
  private:
-  // A node of an earlier release has no reporter, and so counts as unreachable.
   template <typename M>
   std::vector<std::pair<std::string, Future<ResultOf<M>>>> AskAll(const M& message, Duration timeout) {
     std::vector<std::pair<std::string, Future<ResultOf<M>>>> parts;

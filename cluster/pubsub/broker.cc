@@ -184,7 +184,7 @@ void Broker::OnFrameAnswered(const std::string& node, uint64_t link, const absl:
     peer.out = NewLink(/*after_loss=*/true);
     FailAttemptsOn(node, context);
   } else {
-    peer.out.Confirm(*reply);
+    peer.out.Confirm();
   }
   Flush(context);
 }

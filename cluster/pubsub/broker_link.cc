@@ -40,7 +40,7 @@ bool OutboundLink::Push(BrokerFrame::Delivery& delivery) {
 }
 
 uint64_t OutboundLink::PushRun(const BrokerFrame::Delivery& addressed, const MessageRun& run) {
-  if (accepts_runs_ && PushWhole(addressed, run.bytes, run.length)) return 0;
+  if (PushWhole(addressed, run.bytes, run.length)) return 0;
   uint64_t lost = 0;
   SplitRun(run, [&](std::string_view single) {
     if (PushWhole(addressed, single, 1)) return;
@@ -55,12 +55,8 @@ bool OutboundLink::PushWhole(const BrokerFrame::Delivery& addressed, std::string
   const size_t bytes = run.size() + length * QueuedSizeOf(addressed);
   if (queued_bytes_ + bytes > kMaxQueuedBytes) return false;
   BrokerFrame::Delivery delivery = addressed;
-  if (accepts_runs_) {
-    delivery.set_run(run.data(), run.size());
-    delivery.set_run_length(length);
-  } else {
-    *delivery.mutable_message() = OnlyMessageOf(run);
-  }
+  delivery.set_run(run.data(), run.size());
+  delivery.set_run_length(length);
   QueueGaps();
   Append(std::move(delivery), bytes);
   return true;
@@ -136,8 +132,7 @@ void OutboundLink::Fill(BrokerFrame& frame) {
   }
 }
 
-void OutboundLink::Confirm(const BrokerReply& reply) {
-  accepts_runs_ = reply.accepts_runs();
+void OutboundLink::Confirm() {
   unconfirmed_.reset();
   confirmed_through_ = sent_through_;
 }

@@ -52,7 +52,7 @@ class OutboundLink {
 
   // The frame to send, which stays the same until Confirm. Null if there is nothing to send.
   const BrokerFrame* Frame();
-  void Confirm(const BrokerReply& reply);
+  void Confirm();
 
   uint64_t id() const { return head_.link(); }
   size_t queued_bytes() const { return queued_bytes_; }
@@ -72,7 +72,6 @@ class OutboundLink {
   BrokerFrame head_;  // the fields that identify the latest frame
   std::optional<BrokerFrame> unconfirmed_;
   bool probe_ = true;
-  bool accepts_runs_ = false;
   std::map<uint64_t, BrokerFrame::Interest> interests_;
   uint64_t sent_through_ = 0;
   uint64_t confirmed_through_ = 0;

@@ -23,12 +23,10 @@ MessageRun NumberedRun(uint32_t length, size_t data_bytes) {
   return run;
 }
 
-OutboundLink AnsweredLink(bool accepts_runs) {
+OutboundLink AnsweredLink() {
   OutboundLink link(NodeRun(), /*id=*/1, /*after_loss=*/false);
   link.Frame();
-  BrokerReply reply;
-  reply.set_accepts_runs(accepts_runs);
-  link.Confirm(reply);
+  link.Confirm();
   return link;
 }
 
@@ -40,7 +38,7 @@ BrokerFrame::Delivery ForTwoSubscriptions() {
 }
 
 TEST(BrokerLink, ARunIsOneDelivery) {
-  OutboundLink link = AnsweredLink(/*accepts_runs=*/true);
+  OutboundLink link = AnsweredLink();
   const MessageRun run = NumberedRun(3, 10);
   EXPECT_EQ(link.PushRun(ForTwoSubscriptions(), run), 0);
   const BrokerFrame& frame = *link.Frame();
@@ -49,28 +47,20 @@ TEST(BrokerLink, ARunIsOneDelivery) {
   EXPECT_EQ(frame.deliveries(0).run_length(), 3);
 }
 
-TEST(BrokerLink, AnOlderNodeGetsSingleMessages) {
-  OutboundLink link = AnsweredLink(/*accepts_runs=*/false);
-  EXPECT_EQ(link.PushRun(ForTwoSubscriptions(), NumberedRun(3, 10)), 0);
-  const BrokerFrame& frame = *link.Frame();
-  ASSERT_EQ(frame.deliveries_size(), 3);
-  for (int i = 0; i < 3; ++i) {
-    EXPECT_EQ(frame.deliveries(i).message().id(), std::to_string(i));
-    EXPECT_EQ(frame.deliveries(i).subscriptions_size(), 2);
-    EXPECT_EQ(frame.deliveries(i).run(), "");
-  }
-}
-
 TEST(BrokerLink, RunsHaveTheSameRoomAsSingleMessages) {
   const MessageRun run = NumberedRun(30, 1000);
-  OutboundLink with_runs = AnsweredLink(/*accepts_runs=*/true);
-  OutboundLink without = AnsweredLink(/*accepts_runs=*/false);
+  OutboundLink with_runs = AnsweredLink();
+  OutboundLink without = AnsweredLink();
   uint64_t pushed = 0;
   uint64_t lost = 0;
   while (lost == 0) {
     pushed += uint64_t{2} * run.length;
     lost = with_runs.PushRun(ForTwoSubscriptions(), run);
-    ASSERT_EQ(without.PushRun(ForTwoSubscriptions(), run), lost);
+    uint64_t lost_singly = 0;
+    SplitRun(run, [&](std::string_view single) {
+      lost_singly += without.PushRun(ForTwoSubscriptions(), {.bytes = std::string(single), .length = 1});
+    });
+    ASSERT_EQ(lost_singly, lost);
   }
   EXPECT_EQ(with_runs.Shed(), pushed - lost);
   const BrokerFrame& frame = *with_runs.Frame();

@@ -63,13 +63,6 @@ void SplitRun(const MessageRun& run, absl::FunctionRef<void(std::string_view)> t
   }));
 }
 
-TopicMessage OnlyMessageOf(std::string_view single) {
-  TopicMessage message;
-  CHECK(ForEachField(single, kRunTag,
-                     [&](std::string_view, std::string_view content) { return ParseInto(message, content); }));
-  return message;
-}
-
 bool IsValidRun(std::string_view bytes, uint32_t length) {
   if (length > 1 && bytes.size() > MessageRun::kMaxBytes) return false;
   TopicMessage message;

@@ -31,8 +31,6 @@ SharedRun RunOf(const messaging::v1::TopicMessage& message);
 
 // Passes the bytes of each message, which are a run of one.
 void SplitRun(const MessageRun& run, absl::FunctionRef<void(std::string_view)> take);
-// `single` must be a run of one.
-messaging::v1::TopicMessage OnlyMessageOf(std::string_view single);
 
 // Whether bytes from another node are a run of `length` messages, none of which asks for an acknowledgement.
 bool IsValidRun(std::string_view bytes, uint32_t length);

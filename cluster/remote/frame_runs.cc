@@ -13,10 +13,6 @@ constexpr size_t kMaxRunBytes = 48 << 10;
 }  // namespace
 
 void FrameRuns::Received(const std::string& peer, const internal::v1::ActorFrame& frame) {
-  if (!frame.takes_runs()) {
-    peers_.erase(peer);
-    return;
-  }
   if (peers_.size() >= kMaxPeersWithRuns) peers_.clear();
   Peer& known = peers_[peer];
   if (known.generation == frame.from_generation() && known.id == frame.from_id()) return;

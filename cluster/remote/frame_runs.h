@@ -1,8 +1,7 @@
 // Lets a run of messages to one node share a frame, and with it the header that names the cluster and the nodes.
 //
 // A message or an answer is appended to the last frame for its peer while that frame still waits in the transport's
-// queue. Nothing is held back for this, and the transport keeps the order and reports losses as for any frame. Releases
-// before 0.4 would ignore what is appended, so a peer gets runs only if its own frames say that it takes them.
+// queue. Nothing is held back for this, and the transport keeps the order and reports losses as for any frame.
 #ifndef TROUPE_CLUSTER_REMOTE_FRAME_RUNS_H_
 #define TROUPE_CLUSTER_REMOTE_FRAME_RUNS_H_
 
@@ -69,7 +68,7 @@ class FrameRuns {
   bool AppendEntry(const std::string& address, Peer& peer);
 
   Transport& transport_;
-  std::map<std::string, Peer> peers_;  // those that take runs, by address
+  std::map<std::string, Peer> peers_;  // by address
   // These two keep their memory from one message to the next.
   internal::v1::ActorFrame tail_;
   std::string encoded_;

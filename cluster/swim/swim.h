@@ -53,6 +53,7 @@ class Swim {
   void SkipGeneration(Instant now, Effects& effects);
   // From now on, joiners that support only an older cluster version are refused for good. Never lowers the version.
   void RequireVersion(uint32_t version);
+  uint32_t supported_version() const { return config_.version; }
   void Receive(Instant now, const Message& message, Effects& effects);
   // Must be called at NextDeadline. A call at any other time does no harm.
   void Tick(Instant now, Effects& effects);

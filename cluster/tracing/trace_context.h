@@ -1,7 +1,7 @@
 // The identity of a span, as W3C Trace Context carries it between processes.
 //
 // Within a node, a "context" is one string: a traceparent, then a space and its tracestate if it has one. Protobufs
-// have a field for each part, because earlier releases and the SDKs reject a traceparent that is followed by anything.
+// have a field for each part, because the SDKs reject a traceparent that is followed by anything.
 #ifndef TROUPE_CLUSTER_TRACING_TRACE_CONTEXT_H_
 #define TROUPE_CLUSTER_TRACING_TRACE_CONTEXT_H_
 

@@ -1,6 +1,6 @@
 // One connection of a lane, whatever its protocol. LaneLinks holds the rules; a connection only moves messages.
 //
-// tcp_connection.h implements it with the framing of release 0.2, and server/peer with gRPC streams.
+// tcp_connection.h implements it with Troupe's own framing, and server/peer with gRPC streams.
 #ifndef TROUPE_CLUSTER_TRANSPORT_LANE_CONNECTION_H_
 #define TROUPE_CLUSTER_TRANSPORT_LANE_CONNECTION_H_
 

@@ -7,9 +7,6 @@
 namespace troupe {
 namespace {
 
-// Well below the 250 ms that a ping may wait for its connection.
-constexpr Duration kAskOverTcpAfter = absl::Milliseconds(50);
-
 bool EndsWithFarewell(const std::vector<LaneMessage>& messages, std::string_view text) {
   return messages.back().kind == LaneMessage::Kind::kFarewell && messages.back().bytes == text;
 }
@@ -36,18 +33,14 @@ void LaneDial::Cancel() {
 
 void LaneDial::TryAddress() {
   tls_ = options_.tls;
-  tls_ != nullptr&& options_.tls_optional ? AskForTls() : Connect(/*use_dialer=*/true);
+  if (tls_ != nullptr && options_.tls_optional) return AskForTls();
+  Connect(/*use_dialer=*/true);
 }
 
 void LaneDial::Connect(bool use_dialer) {
   DropConnections();
   if (use_dialer && options_.dialer != nullptr) {
     connection_ = options_.dialer->Dial(addresses_.front(), tls_, first_, loop_);
-    loop_.PostAfter(kAskOverTcpAfter, [weak = weak_from_this(), dialled = std::weak_ptr(connection_)] {
-      const auto self = weak.lock();
-      if (self == nullptr || self->tls_ != nullptr) return;
-      if (self->connection_ != nullptr && self->connection_ == dialled.lock()) self->AskOverTcp();
-    });
   } else {
     absl::StatusOr<std::shared_ptr<LaneConnection>> connection =
         DialTcp(addresses_.front(), tls_, lane_, first_, loop_);
@@ -73,12 +66,6 @@ void LaneDial::Ask(const TlsContext* tls, const char* text, Answered answered) {
   question->TryAddress();
 }
 
-void LaneDial::AskOverTcp() {
-  Ask(nullptr, "", [this](const absl::StatusOr<std::vector<LaneMessage>>& answer) {
-    if (answer.ok() && EndsWithFarewell(*answer, kFarewellOfTcpLane)) Connect(/*use_dialer=*/false);
-  });
-}
-
 void LaneDial::AskForTls() {
   DropConnections();
   Ask(nullptr, kTlsQuestion, [this](const absl::StatusOr<std::vector<LaneMessage>>& answer) {
@@ -87,7 +74,7 @@ void LaneDial::AskForTls() {
     // Any other farewell without a hello, such as that of a stopping node, says nothing about TLS.
     if (answer->front().kind != LaneMessage::Kind::kHello) return Fail(absl::UnavailableError(""));
     tls_ = nullptr;
-    Connect(/*use_dialer=*/!EndsWithFarewell(*answer, kFarewellOfTcpLane));
+    Connect(/*use_dialer=*/true);
   });
 }
 

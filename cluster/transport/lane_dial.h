@@ -1,12 +1,10 @@
 // One attempt to reach a peer: resolves its name, tries its addresses in turn, and chooses the protocol.
 //
-// A lane with a LaneDialer falls back to the TCP framing for nodes of release 0.2. Such a node answers a gRPC stream
-// with UNIMPLEMENTED, but only once it is ready, and it may need this connection to become ready. So if the stream gets
-// no quick answer, the dial also asks over TCP who is there, and the reply tells a 0.2 node from a slow one. Nothing is
-// remembered: the next dial reaches an upgraded peer by gRPC.
+// A lane with a LaneDialer falls back to the TCP framing if the peer lacks the gRPC service. Gossip then reaches a node
+// of any release, and can find that release too old.
 //
-// Where TLS is optional, the dial first asks in plaintext whether the peer has it. So it never waits for a handshake
-// that a starting 0.2 node would not answer, and a certificate error never leads to plaintext. gRPC does not tell why a
+// Where TLS is optional, the dial first asks in plaintext whether the peer has it. So a certificate error never leads
+// to plaintext. gRPC does not tell why a
 // handshake has failed, so after a failure the dial repeats the handshake with the TCP framing to learn the cause.
 #ifndef TROUPE_CLUSTER_TRANSPORT_LANE_DIAL_H_
 #define TROUPE_CLUSTER_TRANSPORT_LANE_DIAL_H_
@@ -22,7 +20,7 @@
 
 namespace troupe {
 
-// The farewell after the answer to kWho. Release 0.2 always sends the first.
+// The farewell after the answer to kWho. Release 0.7 dials by TCP after the first.
 inline constexpr char kFarewellOfTcpLane[] = "that was all";
 inline constexpr char kFarewellOfGrpcLane[] = "this lane prefers gRPC";
 // A node with TLS answers a kWho that has this text with only this farewell. Other nodes ignore the text.
@@ -61,7 +59,6 @@ class LaneDial final : public LaneConnection::Listener, public std::enable_share
   void Connect(bool use_dialer);
   // Sends kWho on a connection of its own, with the TCP framing.
   void Ask(const TlsContext* tls, const char* text, Answered answered);
-  void AskOverTcp();
   void AskForTls();
   void AskForCause(const absl::Status& vague);
   void OnAddressFailed(const absl::Status& status);

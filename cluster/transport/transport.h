@@ -32,8 +32,7 @@ inline constexpr int kLanes = 5;
 
 // Larger frames are refused by both ends.
 inline constexpr size_t kMaxFrameBytes = 4 << 20;
-// Except on the Raft lane: a log of release 0.3 may hold an entry that is as large as a frame. Releases before 0.4 do
-// not accept such frames.
+// Except on the Raft lane: a stored log of release 0.3 may hold an entry that is as large as a frame.
 inline constexpr size_t kMaxRaftFrameBytes = kMaxFrameBytes + (64 << 10);
 constexpr size_t MaxFrameBytesOf(Lane lane) { return lane == Lane::kRaft ? kMaxRaftFrameBytes : kMaxFrameBytes; }
 // There is room for a frame as small as this when larger ones are refused because too much waits.

@@ -18,10 +18,8 @@ constexpr Capacity kTasksOfNode{.what = "tasks of all worker pools",
 constexpr Capacity kQueuedPools{.what = "worker pools with tasks",
                                 .remedy = "use fewer pools, or submit through more nodes"};
 
-// Release 0.3 sends neither name.
 std::string DescribeWorker(const std::string& client, const std::string& node) {
-  return absl::StrCat(client.empty() ? "a worker" : "the worker " + QuotedExcerpt(client), " on ",
-                      node.empty() ? "another node" : "node " + node);
+  return absl::StrCat(client.empty() ? "a worker" : "the worker " + QuotedExcerpt(client), " on node ", node);
 }
 
 }  // namespace

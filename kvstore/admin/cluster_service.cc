@@ -80,11 +80,6 @@ std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const R
   const std::shared_ptr<const ClusterMap> map = routes.shared_map();
   const std::string self = cluster.self().name;
   const auto leader_of = [&](const ShardState& state) { return routes.NodeNameOf(MakeReplicaId(state.leader, 0)); };
-  if (map->version < kScaleOutVersion) {
-    // A node of release 0.2 always counts all shards, and one that leads a shard holds them all.
-    const auto led = std::ranges::find_if(shards, [](const auto& shard) { return shard.second.has_value(); });
-    return {{led == shards.end() ? self : leader_of(*led->second), {}}};
-  }
   std::map<std::string, GetStorageStats> requests;
   for (const auto& [shard, state] : shards) {
     std::string node;
@@ -234,7 +229,7 @@ void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering,
   }
 }
 
-// A node that does not answer, or whose release has no warnings, adds none.
+// A node that does not answer adds none.
 void ClusterService::AskForWarnings(const std::shared_ptr<Gathering>& gathering, Duration timeout) {
   if (application_warnings_) {
     application_warnings_(timeout, [gathering](const absl::StatusOr<std::vector<Problem>>& warnings) {

@@ -53,8 +53,8 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
     return counts;
   }
   // A step of a move keeps the quorum that the group had. A group that is still growing has not had one yet.
-  const bool mid_move = std::ranges::none_of(state->copies, &CopyState::ready) && group != nullptr &&
-                        snapshot.map.version >= kScaleOutVersion && group->members.size() >= wanted;
+  const bool mid_move =
+      std::ranges::none_of(state->copies, &CopyState::ready) && group != nullptr && group->members.size() >= wanted;
   // The controller ends that within seconds, if it can write the map.
   const ClusterMap::Group* map_group = snapshot.map.GroupFor(kMapShard);
   const bool dividing = snapshot.dividing.contains(shard) && map_group != nullptr && conditions.HasQuorum(*map_group);
@@ -109,7 +109,7 @@ ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
 
 std::vector<Problem> PlacementOutages(const PlacementSnapshot& snapshot) {
   std::vector<Problem> problems;
-  if (snapshot.conditions.mass_failure && snapshot.map.version >= kScaleOutVersion) {
+  if (snapshot.conditions.mass_failure) {
     problems.push_back({.summary = "so many nodes are down that their replicas are not replaced automatically",
                         .remedy = MassFailureRemedy(snapshot)});
   }

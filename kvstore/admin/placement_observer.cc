@@ -153,15 +153,11 @@ void PlacementObserver::AskProfiles(const std::vector<ProfiledNode>& nodes, Dura
   const std::vector<swim::Member> members = cluster_.Members();
   for (size_t i = 0; i < nodes.size(); ++i) {
     const std::string& id = nodes[i].id;
-    // Another directory may have taken the name, and release 0.2 does not say who answers.
+    // Another directory may have taken the name.
     if (std::ranges::none_of(members, [&](const swim::Member& member) { return member.node.id == id; })) continue;
     const absl::StatusOr<Address<Placement>> placement = cluster_.Lookup<Placement>(PlacementName(nodes[i].name));
     if (!placement.ok()) continue;
     placement->Ask(GetNodeProfile{}, timeout).Then([answers, i, id](absl::StatusOr<NodeProfile> profile) {
-      if (absl::IsUnimplemented(profile.status())) {
-        profile = NodeProfile{
-            .id = id, .supported_version = kOldestClusterVersion, .directory_format = kOldestClusterVersion};
-      }
       if (!profile.ok() || profile->id != id) return;
       answers->Update([&](std::vector<ProfiledNode>& all) { all[i].profile = *std::move(profile); });
     });

@@ -14,7 +14,7 @@ namespace {
 constexpr char kAwaitMoves[] = "run `troupe rebalance` to see the moves, and wait for the replicas to catch up";
 
 // What it takes to do without a node.
-enum class Removal { kNoReplicas, kNeedsQuorum, kNeedsNamesake, kUnderWay, kNeedsNewNode, kPossible };
+enum class Removal { kNoReplicas, kNeedsQuorum, kUnderWay, kNeedsNewNode, kPossible };
 
 Removal RemovalOf(const PlacementSnapshot& snapshot, const std::string& name) {
   const ClusterMap& map = snapshot.map;
@@ -26,7 +26,6 @@ Removal RemovalOf(const PlacementSnapshot& snapshot, const std::string& name) {
         shard == kMapShard || (node != map.nodes.end() && group.ReplicaOn(node->number) != raft::kNobody);
     if (needed && !snapshot.conditions.HasQuorum(group)) return Removal::kNeedsQuorum;
   }
-  if (map.version < kScaleOutVersion) return Removal::kNeedsNamesake;
   if (node == map.nodes.end()) return Removal::kNoReplicas;
   if (node->state == ClusterMap::NodeState::kDecommissioning) return Removal::kUnderWay;
   ClusterMap trial = map;
@@ -80,8 +79,6 @@ std::string LostNodeRemedy(const PlacementSnapshot& snapshot, const std::string&
     case Removal::kNoReplicas:
       return absl::StrCat("run `troupe decommission ", name,
                           "` if it is gone for good, or start it again; it holds no replicas");
-    case Removal::kNeedsNamesake:
-      return restart + "; if that is lost, start it with --join and an empty --data-dir";
     case Removal::kUnderWay:
       return kAwaitMoves;
     case Removal::kNeedsNewNode:

@@ -21,8 +21,8 @@ std::string NameInMap(const ClusterMap& map, uint32_t number) {
   return node == nullptr ? "" : node->name;
 }
 
-cluster::v1::NodePlacementState PlacementStateOf(const ClusterMap& map, const ClusterMap::Node& node) {
-  if (map.IsRemoved(node)) return cluster::v1::NODE_PLACEMENT_STATE_REMOVED;
+cluster::v1::NodePlacementState PlacementStateOf(const ClusterMap::Node& node) {
+  if (node.removed()) return cluster::v1::NODE_PLACEMENT_STATE_REMOVED;
   if (node.state == ClusterMap::NodeState::kDraining) return cluster::v1::NODE_PLACEMENT_STATE_DRAINING;
   if (node.state == ClusterMap::NodeState::kDecommissioning) return cluster::v1::NODE_PLACEMENT_STATE_DECOMMISSIONING;
   return cluster::v1::NODE_PLACEMENT_STATE_ACTIVE;
@@ -85,7 +85,7 @@ void ReportNodes(const PlacementSnapshot& snapshot, const FinalLayout& layout, c
     out.set_node_id(node->id);
     out.set_zone(node->zone);
     out.set_storage(node->storage);
-    out.set_state(PlacementStateOf(snapshot.map, *node));
+    out.set_state(PlacementStateOf(*node));
     out.set_alive(snapshot.conditions.IsUp(node->number));
     out.set_replicas(replicas[node->number]);
     out.set_planned_replicas(planned[node->number]);
@@ -97,7 +97,7 @@ void ReportNodes(const PlacementSnapshot& snapshot, const FinalLayout& layout, c
 // Returns whether every group, including the map's, is led by the replica that will lead it in the end.
 bool ReportLeaders(const PlacementSnapshot& snapshot, cluster::v1::Placement& report) {
   ClusterMap balanced = snapshot.map;
-  if (balanced.version >= kScaleOutVersion) BalanceLeaders(balanced, snapshot.conditions);
+  BalanceLeaders(balanced, snapshot.conditions);
   const auto is_settled = [&](ShardId shard, const std::optional<ShardState>& state) {
     const raft::ReplicaId preferred = balanced.groups.at(shard).leader;
     // An unfit node is reported as a problem. Nothing moves until it recovers.
@@ -112,12 +112,9 @@ bool ReportLeaders(const PlacementSnapshot& snapshot, cluster::v1::Placement& re
   return report.leader_moves() == 0 && is_settled(kMapShard, snapshot.map_group);
 }
 
-// Whether the controller has yet to admit or remove a node. At cluster version 5 it admits only storage nodes.
+// Whether the controller has yet to admit or remove a node.
 bool MembershipIsChanging(const PlacementSnapshot& snapshot) {
-  const auto will_be_admitted = [&](const PlacementSnapshot::Joining& node) {
-    return node.storage || snapshot.map.version >= kScaleOutVersion;
-  };
-  return std::ranges::any_of(snapshot.joining, will_be_admitted) ||
+  return !snapshot.joining.empty() ||
          std::ranges::count(snapshot.map.nodes, ClusterMap::NodeState::kDecommissioning, &ClusterMap::Node::state) > 0;
 }
 
@@ -153,16 +150,14 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
   ReportNodes(snapshot, layout, report);
   const bool leaders_settled = ReportLeaders(snapshot, report);
 
-  bool awaits_upgrade = false;
   for (const PlacementWarning& warning : PlacementWarnings(snapshot, health, layout)) {
     report.add_warnings(absl::StrCat(warning.text.summary, "; ", warning.text.remedy));
-    awaits_upgrade |= warning.kind == PlacementWarning::kAwaitingUpgrade;
   }
 
   const bool moving = std::ranges::any_of(map.groups, [](const auto& entry) { return entry.second.Moving(); });
   const bool replicated = health.under_replicated.empty() && !health.map_group_under_replicated;
-  report.set_balanced(replicated && leaders_settled && !moving && planned.empty() && !awaits_upgrade &&
-                      !report.has_split() && !snapshot.newer_map_exists && !MembershipIsChanging(snapshot));
+  report.set_balanced(replicated && leaders_settled && !moving && planned.empty() && !report.has_split() &&
+                      !snapshot.newer_map_exists && !MembershipIsChanging(snapshot));
   return report;
 }
 

@@ -30,7 +30,7 @@ void AddNode(PlacementSnapshot& snapshot, const std::string& name) {
 
 // Every group has an in-sync replica on each node, and is led by its preferred leader.
 PlacementSnapshot Settled(uint32_t nodes) {
-  PlacementSnapshot snapshot{.map = {.epoch = 9, .version = kScaleOutVersion}};
+  PlacementSnapshot snapshot{.map = {.epoch = 9}};
   std::vector<raft::ReplicaId> replicas;
   ShardState state;
   for (uint32_t node = 1; node <= nodes; ++node) {
@@ -39,7 +39,7 @@ PlacementSnapshot Settled(uint32_t nodes) {
     state.copies.push_back({.node = node, .voter = true, .ready = true});
   }
   const auto add_group = [&](ShardId shard) {
-    snapshot.map.groups[shard] = LegacyGroup(shard, replicas);
+    snapshot.map.groups[shard] = UnmovedGroup(shard, replicas);
     state.leader = NodeOf(snapshot.map.groups[shard].leader);
     return state;
   };
@@ -85,17 +85,6 @@ TEST(PlacementReportTest, TooFewNodesAreAWarningUntilEnoughHaveJoined) {
   EXPECT_THAT(Report(snapshot).under_replicated_shards(), IsEmpty());
   snapshot.joining.back().storage = true;
   EXPECT_EQ(Report(snapshot).under_replicated_shards_size(), kShards);
-}
-
-TEST(PlacementReportTest, AnUnusedNodeWaitsForTheUpgrade) {
-  PlacementSnapshot snapshot = Settled(3);
-  snapshot.map.version = kOldestClusterVersion;
-  snapshot.joining.push_back({"app", /*storage=*/false});
-  EXPECT_TRUE(Report(snapshot).balanced());
-  AddNode(snapshot, "n4");
-  EXPECT_FALSE(Report(snapshot).balanced());
-  EXPECT_THAT(Report(snapshot).moves(), IsEmpty());
-  EXPECT_THAT(Report(snapshot).warnings(), ElementsAre(AllOf(HasSubstr("n4"), HasSubstr("troupe upgrade finalize"))));
 }
 
 TEST(PlacementReportTest, WarnsOfAZoneWithAQuorum) {
@@ -155,8 +144,6 @@ TEST(PlacementRemediesTest, ALostNodeGetsOnlyTheStepsThatCanWork) {
   EXPECT_EQ(LostNodeRemedy(snapshot, "n3"), restart + "; if it is lost for good, run: troupe decommission n3");
   snapshot.map.nodes[2].state = ClusterMap::NodeState::kDecommissioning;
   EXPECT_THAT(LostNodeRemedy(snapshot, "n3"), HasSubstr("troupe rebalance"));
-  snapshot.map.version = kScaleOutVersion - 1;
-  EXPECT_THAT(LostNodeRemedy(snapshot, "n3"), HasSubstr("an empty --data-dir"));
   snapshot.conditions.liveness[2] = Liveness::kDown;
   EXPECT_EQ(LostNodeRemedy(snapshot, "n3"), restart);
 }
@@ -198,10 +185,7 @@ class SplitReportTest : public testing::Test {
  protected:
   using Split = cluster::v1::ShardSplit;
 
-  SplitReportTest() {
-    snapshot_.map.version = kSplitVersion;
-    EXPECT_EQ(SetWantedShards(snapshot_.map, kShards + 1), absl::OkStatus());
-  }
+  SplitReportTest() { EXPECT_EQ(SetWantedShards(snapshot_.map, kShards + 1), absl::OkStatus()); }
   void Divide() {
     snapshot_.shards[6] = snapshot_.shards[7] = snapshot_.shards[0];
     snapshot_.shards.erase(0);
@@ -258,7 +242,7 @@ TEST_F(SplitReportTest, OnlyALiveReplicaThatStillDividesMayLag) {
   PlacementSnapshot without_map = snapshot_;
   AddNode(without_map, "n4");
   without_map.conditions.liveness[4] = Liveness::kDown;
-  without_map.map.groups[kMapShard] = LegacyGroup(kMapShard, {MakeReplicaId(4, 1)});
+  without_map.map.groups[kMapShard] = UnmovedGroup(kMapShard, {MakeReplicaId(4, 1)});
   EXPECT_THAT(AssessReplication(without_map).under_replicated, ElementsAre(7));
   snapshot_.dividing.clear();
   EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(7));
@@ -316,7 +300,7 @@ TEST(UpgradeTest, InvolvesLiveNodesAndThoseThatMayHoldReplicas) {
 TEST(UpgradeTest, ARefusalNamesTheNodesThatAreNotReady) {
   std::vector<ProfiledNode> nodes = {{"n1", "id1", NodeProfile()}};
   EXPECT_EQ(CheckCanFinalize(nodes), absl::OkStatus());
-  nodes.push_back({"n2", "id2", NodeProfile{.supported_version = kOldestClusterVersion}});
+  nodes.push_back({"n2", "id2", NodeProfile{.supported_version = kOldestServingVersion}});
   nodes.push_back({"n3", "id3"});
   const absl::Status refusal = CheckCanFinalize(nodes);
   EXPECT_TRUE(absl::IsFailedPrecondition(refusal));

@@ -116,14 +116,13 @@ void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementR
   const auto edit = [request](ClusterMap& map) -> absl::StatusOr<Response> {
     absl::Status status;
     if (request.has_replication_factor()) status = SetReplicationFactor(map, request.replication_factor());
-    if (status.ok() && request.has_paused()) status = SetPaused(map, request.paused());
-    if (status.ok() && request.has_pace_catch_up()) status = SetCatchUpPacing(map, request.pace_catch_up());
     if (status.ok() && request.has_restoring())
       status = SetRestoring(map, request.restoring(), request.restored_from());
     if (status.ok() && request.has_shards()) status = SetWantedShards(map, request.shards());
-    if (status.ok() && (request.has_shards() || request.has_auto_split()))
-      status = SetAutoSplit(map, request.auto_split());
     if (!status.ok()) return status;
+    if (request.has_paused()) map.paused = request.paused();
+    if (request.has_pace_catch_up()) map.unpaced_catch_up = !request.pace_catch_up();
+    if (request.has_shards() || request.has_auto_split()) SetAutoSplit(map, request.auto_split());
     if (request.has_expected_bytes()) PlanForBytes(map, request.expected_bytes(), request.expected_max_shards());
     Response response;
     response.set_wanted_shards(static_cast<uint32_t>(map.ShardsPlanned()));
@@ -164,7 +163,7 @@ absl::Status PlacementService::CheckAdmitted(const ClusterMap& map, const std::s
   const auto is_joining = [&](const swim::Member& member) {
     return member.node.name == name && member.state == swim::State::kAlive && map.Find(member.node.id) == nullptr;
   };
-  if (map.version < kScaleOutVersion || std::ranges::none_of(cluster_.Members(), is_joining)) return absl::OkStatus();
+  if (std::ranges::none_of(cluster_.Members(), is_joining)) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat("node ", name, " has joined but is not in the cluster map yet; retry"));
 }
 
@@ -245,7 +244,7 @@ void PlacementService::Finalize(Instant deadline, Done<cluster::v1::Upgrade> don
     RaiseFormats(*map, deadline, [this, deadline, before = *map, done = std::move(done)](absl::Status raised) mutable {
       if (!raised.ok()) return done(std::move(raised));
       ClusterMap after = before;
-      RaiseVersion(after);
+      RaiseVersion(after, kNewestClusterVersion);
       Commit(std::move(before), std::move(after), deadline,
              [this, deadline, done = std::move(done)](absl::StatusOr<ClusterMap> committed) mutable {
                if (committed.ok()) return AnnounceVersion(*std::move(committed), deadline, std::move(done));

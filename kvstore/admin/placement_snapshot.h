@@ -50,7 +50,8 @@ struct PlacementSnapshot {
   bool backup_or_restore = false;  // whether one is running; observed only while a split is planned
 };
 
-// The confirmed members. Just after an upgrade is finalized there are none, and the target stands in for them.
+// The confirmed members. Just after a cluster was raised from version 5 there are none, and the target stands in for
+// them.
 inline const std::vector<raft::ReplicaId>& KnownMembers(const ClusterMap::Group& group) {
   return group.members.empty() ? group.target : group.members;
 }

@@ -63,24 +63,6 @@ void WarnOfStuckDecommissions(const PlacementSnapshot& snapshot, const FinalLayo
   }
 }
 
-// Names the nodes without replicas that would get some if the cluster version allowed moves.
-void WarnOfNodesAwaitingUpgrade(const PlacementSnapshot& snapshot, std::vector<PlacementWarning>& warnings) {
-  if (snapshot.map.version >= kScaleOutVersion) return;
-  ClusterMap upgraded = snapshot.map;
-  upgraded.version = kScaleOutVersion;
-  std::set<uint32_t> destinations;
-  for (const ReplicaMove& move : PlanMoves(upgraded, snapshot.conditions)) destinations.insert(move.to);
-  std::set<std::string> names;
-  for (const ClusterMap::Node& node : upgraded.nodes) {
-    if (destinations.contains(node.number) && !upgraded.HasReplicas(node)) names.insert(node.name);
-  }
-  if (names.empty()) return;
-  warnings.push_back({.kind = PlacementWarning::kAwaitingUpgrade,
-                      .text = {.summary = absl::StrCat("replicas cannot move to ", absl::StrJoin(names, ", "),
-                                                       " at cluster version ", snapshot.map.version),
-                               .remedy = "upgrade every node, then run `troupe upgrade finalize`"}});
-}
-
 // A drain outlasts restarts, so it is easily forgotten.
 void WarnOfDrainedNodes(const ClusterMap& map, std::vector<PlacementWarning>& warnings) {
   for (const ClusterMap::Node& node : map.nodes) {
@@ -114,7 +96,6 @@ std::vector<PlacementWarning> PlacementWarnings(const PlacementSnapshot& snapsho
   WarnOfUnmetFactor(snapshot.map, health.storage_nodes, warnings);
   WarnOfZones(snapshot.map, layout, warnings);
   WarnOfStuckDecommissions(snapshot, layout, warnings);
-  WarnOfNodesAwaitingUpgrade(snapshot, warnings);
   WarnOfDrainedNodes(snapshot.map, warnings);
   return warnings;
 }

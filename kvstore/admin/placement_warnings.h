@@ -19,9 +19,8 @@ namespace troupe {
 struct PlacementWarning {
   // These are the values of a metric's label.
   static constexpr std::string_view kUnmetFactor = "replication_factor", kZoneQuorum = "zone_quorum",
-                                    kStuckDecommission = "decommission", kAwaitingUpgrade = "upgrade",
-                                    kDrainedNode = "drained";
-  static constexpr std::array kKinds = {kUnmetFactor, kZoneQuorum, kStuckDecommission, kAwaitingUpgrade, kDrainedNode};
+                                    kStuckDecommission = "decommission", kDrainedNode = "drained";
+  static constexpr std::array kKinds = {kUnmetFactor, kZoneQuorum, kStuckDecommission, kDrainedNode};
 
   std::string_view kind;
   Problem text;

@@ -14,13 +14,13 @@ namespace {
 
 constexpr size_t kMaxRestoreDescriptionBytes = 256;
 
-absl::Status CheckMarkRequest(Router& router, const kv::v1::TrackActorRestoreRequest& request) {
-  if (!request.has_restore()) return router.CheckClusterVersion(kActorsVersion, "restoring durable actors");
+absl::Status CheckMarkRequest(const kv::v1::TrackActorRestoreRequest& request) {
+  if (!request.has_restore()) return absl::OkStatus();
   if (request.restore().id() == 0 || request.restore().description().size() > kMaxRestoreDescriptionBytes) {
     return absl::InvalidArgumentError(absl::StrCat("a restore needs an ID other than 0, and a description of at most ",
                                                    kMaxRestoreDescriptionBytes, " bytes"));
   }
-  return router.CheckClusterVersion(kRestoreRecordVersion, "recording a restore");
+  return absl::OkStatus();
 }
 
 // Returns whether the mark must be written.
@@ -59,7 +59,7 @@ void WriteRestoreMark(Router& router, const kv::v1::TrackActorRestoreRequest& re
 
 void UpdateRestoreMark(Router& router, const kv::v1::TrackActorRestoreRequest& request, Duration timeout,
                        Done<RestoreMark> done) {
-  if (absl::Status valid = CheckMarkRequest(router, request); !valid.ok()) return done(std::move(valid));
+  if (absl::Status valid = CheckMarkRequest(request); !valid.ok()) return done(std::move(valid));
   const Instant deadline = router.executor().Now() + timeout;
   SystemRows(router)
       .Read(SystemKind::kActor, kRestoreMarkKey, timeout)

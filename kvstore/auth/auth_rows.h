@@ -26,7 +26,7 @@ inline constexpr char kTokenKeyPrefix[] = "{auth}token/";
 inline constexpr char kAdminRole[] = "admin";
 inline constexpr char kMonitorRole[] = "monitor";
 
-// Whether a role may have this name. Before kPrintableUserNamesVersion, users have such names too.
+// Whether a role may have this name.
 bool IsAuthName(std::string_view name);
 // A user may have any printable common name of a certificate.
 bool IsUserName(std::string_view name);

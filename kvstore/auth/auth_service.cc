@@ -10,7 +10,6 @@
 #include "kvstore/auth/auth_reports.h"
 #include "kvstore/auth/policy_cache.h"
 #include "kvstore/keyspace/cluster_version.h"
-#include "kvstore/service/router.h"
 #include "kvstore/service/system_rows.h"
 
 namespace troupe {
@@ -43,11 +42,6 @@ absl::Status OvertakenError() {
   return absl::UnavailableError("other changes kept coming first, so this one was not made; retry");
 }
 
-bool HasMessagingPrefixes(const auth::v1::Permissions& permissions) {
-  return permissions.publish_size() + permissions.subscribe_size() + permissions.pool_size() + permissions.host_size() >
-         0;
-}
-
 template <typename Response>
 Response EmptyResponse(const AuthRows&) {
   return {};
@@ -62,11 +56,9 @@ struct AuthService::Change {
   absl::AnyInvocable<void(const absl::Status&)> done;
 };
 
-AuthService::AuthService(Cluster& cluster, const Router& router, SystemRows& rows, PolicyCache& cache,
-                         RandomBytes random)
+AuthService::AuthService(Cluster& cluster, SystemRows& rows, PolicyCache& cache, RandomBytes random)
     : cluster_(cluster),
       executor_(cluster.system().executor()),
-      router_(router),
       rows_(rows),
       cache_(cache),
       random_(std::move(random)) {}
@@ -223,16 +215,6 @@ void AuthService::ListRoles(const auth::v1::ListRolesRequest&, Duration timeout,
 }
 
 void AuthService::UpdateRole(const auth::v1::UpdateRoleRequest& request, Duration timeout, Done<auth::v1::Role> done) {
-  if (HasMessagingPrefixes(request.grant())) {
-    // Nodes of earlier releases would neither show nor revoke them.
-    const absl::Status supported =
-        router_.CheckClusterVersion(kActorsVersion, "granting publish, subscribe, pool or host");
-    if (!supported.ok()) return done(supported);
-  }
-  if (!request.grant().manage().empty()) {
-    const absl::Status supported = router_.CheckClusterVersion(kManageAndKeyspaceGrantsVersion, "granting manage");
-    if (!supported.ok()) return done(supported);
-  }
   // No user has a new role yet.
   const bool grants = !request.create() && request.grant().ByteSizeLong() > 0;
   Submit<auth::v1::Role>([request](AuthRows& rows) { return auth::UpdateRole(rows, request); },
@@ -256,16 +238,6 @@ void AuthService::ListUsers(const auth::v1::ListUsersRequest&, Duration timeout,
 }
 
 void AuthService::UpdateUser(const auth::v1::UpdateUserRequest& request, Duration timeout, Done<auth::v1::User> done) {
-  if (request.create() && IsUserName(request.name()) && !IsAuthName(request.name())) {
-    // Nodes of earlier releases would take the row for unreadable.
-    const absl::Status supported =
-        router_.CheckClusterVersion(kPrintableUserNamesVersion, "a user name with these characters");
-    if (!supported.ok()) return done(supported);
-  }
-  if (request.has_grant_keyspace()) {
-    const absl::Status supported = router_.CheckClusterVersion(kManageAndKeyspaceGrantsVersion, "granting a keyspace");
-    if (!supported.ok()) return done(supported);
-  }
   const bool grants = request.create() || !request.grant_roles().empty() || request.has_grant_keyspace();
   Submit<auth::v1::User>([request](AuthRows& rows) { return auth::UpdateUser(rows, request); },
                          [name = request.name()](const AuthRows& rows) { return auth::ReportUser(rows, name); }, grants,

@@ -24,14 +24,13 @@ struct AuthRows;
 class Cluster;
 class Executor;
 class PolicyCache;
-class Router;
 class SystemRows;
 
 // Thread-safe, and never blocks. After kDeadlineExceeded or kUnknown a change may have been made, and after any other
 // error it has not.
 class AuthService {
  public:
-  AuthService(Cluster& cluster, const Router& router, SystemRows& rows, PolicyCache& cache, RandomBytes random);
+  AuthService(Cluster& cluster, SystemRows& rows, PolicyCache& cache, RandomBytes random);
 
   void ListRoles(const auth::v1::ListRolesRequest& request, Duration timeout, Done<auth::v1::ListRolesResponse> done);
   void UpdateRole(const auth::v1::UpdateRoleRequest& request, Duration timeout, Done<auth::v1::Role> done);
@@ -73,7 +72,6 @@ class AuthService {
 
   Cluster& cluster_;
   Executor& executor_;
-  const Router& router_;
   SystemRows& rows_;
   PolicyCache& cache_;
   const RandomBytes random_;

@@ -12,7 +12,7 @@ namespace troupe {
 NodeAuth::NodeAuth(Cluster& cluster, Router& router, PolicyUse use, RandomBytes random)
     : rows_(std::make_unique<SystemRows>(router)),
       cache_(std::make_unique<PolicyCache>(router, *rows_, cluster.health(), use)),
-      service_(std::make_unique<AuthService>(cluster, router, *rows_, *cache_, std::move(random))) {}
+      service_(std::make_unique<AuthService>(cluster, *rows_, *cache_, std::move(random))) {}
 
 NodeAuth::~NodeAuth() = default;
 

@@ -405,7 +405,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::OpenStopped(const std::string&
 }
 
 absl::Status DataDir::BeginRecovery(const std::string& plan) {
-  // Release 0.2 would ignore the plan, but refuses this format.
+  // A program that opens format 5 may not know of plans, and would start a node on the half-recovered data.
   const absl::Status raised = RaiseFormat(kScaleOutVersion);
   return raised.ok() ? Save(recovery_path(), plan) : raised;
 }

@@ -5,7 +5,7 @@
 //   LINEAGE what tells a copied or rolled-back directory (cluster/membership/lineage.h), after a line with its checksum
 //           (a LineageFile with the last 32 processes and 256 storage nodes; ignored if damaged or of another cluster)
 //   PROMISE the node IDs of the last promise in the election of --bootstrap-expect, a line each
-//   LOCK    locked (flock) while a process uses the directory, for earlier releases, which lack directory_locks.h
+//   LOCK    locked (flock) while a process uses the directory, for release 0.7, which lacks directory_locks.h
 //   STORE   exists since the store was first made
 //   PROBATION exists while the cluster that this node bootstrapped is new (server/runtime/probation_file.h)
 //   RECOVERY  the RecoveryPlan that is being applied, in JSON (recovery/survivor.h)

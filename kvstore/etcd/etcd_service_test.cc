@@ -92,7 +92,7 @@ struct BusyHost : ShardListener {
 class EtcdServiceTest : public LoneStoreFixture {
  protected:
   EtcdServiceTest() : LoneStoreFixture(1) {
-    SetClusterVersion(kKeyspacesVersion);
+    GiveRoutesAMap();
     // Pages end in the middle of ranges and revisions.
     // The owner allows larger replies than the service, as a leader with more memory does.
     service_.host().set_options({.limits = {.page_rows = 3}});

@@ -52,8 +52,6 @@ EtcdEventQuery HistoryScan::Ask(Members::iterator next) {
   }
   *query.mutable_to() = to.ToProto();
   query.set_resumes(true);
-  // A leader of release 0.5 answers with events instead.
-  query.set_max_bytes(1);
   return query;
 }
 

@@ -24,8 +24,6 @@ absl::Status ExplainSnapshotFailure(const absl::Status& error) {
 }  // namespace
 
 void SnapshotStream::Start() {
-  const absl::Status possible = node_.router().CheckClusterVersion(kEtcdSnapshotVersion, "a snapshot");
-  if (!possible.ok()) return sink_->Finish(possible);
   Executor& executor = node_.executor();
   memory_.Resize(kSnapshotMemoryBytes, executor, executor.Now() + kMaxWaitForOtherSnapshots)
       .Then(Resume(&SnapshotStream::OnMemory));

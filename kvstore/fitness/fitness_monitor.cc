@@ -14,8 +14,7 @@ void FitnessMonitor::SetMap(const ClusterMap& map, uint32_t self) {
   for (const ClusterMap::Node& node : map.nodes) {
     if (node.state == ClusterMap::NodeState::kRemoved) {
       removed.insert(node.number);
-    } else if (node.number != self && map.version >= kScaleOutVersion) {
-      // Release 0.2 does not say whom it hears, so links are watched only once the upgrade is final.
+    } else if (node.number != self) {
       peers_.insert(node.number);
     }
   }

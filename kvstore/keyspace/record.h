@@ -88,7 +88,7 @@ struct KeyRecord {
   SystemKind kind = SystemKind::kNone;
 };
 
-// Restricts and orders a scan. Any but the default needs cluster version 11.
+// Restricts and orders a scan.
 struct ScanRange {
   std::string from = {};  // included
   std::string to = {};    // excluded; empty for no bound

@@ -56,12 +56,8 @@ bool AddAttachedKeys(ScanResult& page, size_t& bytes, kv::v1::DescribeLeaseRespo
 
 }  // namespace
 
-absl::Status LeaseCalls::CheckSupported() const {
-  return table_.router().CheckClusterVersion(kCoordinationVersion, "a lease");
-}
-
-absl::Status LeaseCalls::CheckCall(uint64_t lease) const {
-  if (lease != 0 && lease <= kMaxLeaseId) return CheckSupported();
+absl::Status LeaseCalls::CheckCall(uint64_t lease) {
+  if (lease != 0 && lease <= kMaxLeaseId) return absl::OkStatus();
   return absl::InvalidArgumentError("a lease's ID is from 1 to 2^63 - 1; use one that Grant returned");
 }
 
@@ -73,9 +69,7 @@ uint64_t LeaseCalls::NewLeaseId(const kv::v1::RequestId* id) {
 }
 
 Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest request, Instant deadline) {
-  absl::Status valid = CheckGrant(request);
-  valid.Update(CheckSupported());
-  if (!valid.ok()) co_return valid;
+  if (absl::Status valid = CheckGrant(request); !valid.ok()) co_return valid;
   const uint64_t lease = NewLeaseId(IdIn(request));
   const LeaseTerms terms{request.ttl_ms(), request.owner(), table_.cluster_id()};
   WriteKeys grant = OneWrite(StampedLease(lease, terms, Condition::IfAbsent()));
@@ -210,7 +204,6 @@ Task<absl::Status> LeaseCalls::SetKeys(ShardMap map, uint64_t lease, kv::v1::Des
 }
 
 Task<kv::v1::ListLeasesResponse> LeaseCalls::List(kv::v1::ListLeasesRequest request, Instant deadline) const {
-  if (absl::Status supported = CheckSupported(); !supported.ok()) co_return supported;
   co_return co_await ListLeases(table_.router(), table_.cluster_id(), std::move(request), deadline);
 }
 

@@ -29,8 +29,7 @@ class LeaseCalls {
   Task<kv::v1::ListLeasesResponse> List(kv::v1::ListLeasesRequest request, Instant deadline) const;
 
  private:
-  absl::Status CheckSupported() const;
-  absl::Status CheckCall(uint64_t lease) const;
+  static absl::Status CheckCall(uint64_t lease);
   // Deletes the lease row, and reads the first page of shard records. kNotFound if the lease has ended, and
   // kPermissionDenied if it is another owner's.
   Task<LeaseTable::WrittenAndScanned> End(uint64_t lease, std::string owner, Instant deadline) const;

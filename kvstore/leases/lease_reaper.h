@@ -1,8 +1,7 @@
 // The actor that expires leases and finishes cleanups for the shards that its node leads.
 //
 // It does nothing periodically. A new leader scans its own replica once, without asking a quorum: the rows that it has
-// not applied yet are reported to the agenda when it does. That scan never leaves the node, so it is harmless below
-// cluster version 8, and all other work begins with a row that only version 8 can have written.
+// not applied yet are reported to the agenda when it does.
 //
 // Read next: reaper_agenda.h, reaper_schedule.h.
 #ifndef TROUPE_KVSTORE_LEASES_LEASE_REAPER_H_

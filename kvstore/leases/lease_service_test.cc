@@ -211,18 +211,15 @@ TEST_F(LeaseServiceTest, OtherOwnersLeasesDoNotExist) {
 }
 
 TEST_F(LeaseServiceTest, RepeatingAGrantDoesNotMakeAnOwner) {
-  for (const uint32_t version : {kCoordinationVersion, kRelease05Version}) {
-    SetClusterVersion(version);
-    kv::v1::GrantLeaseRequest grant;
-    grant.set_ttl_ms(60'000);
-    grant.set_owner("ada");
-    *grant.mutable_request_id() = IdOfWrite(version);
-    const uint64_t lease = Call(leases_, &LeaseService::Grant, grant).value().lease();
-    grant.set_owner("bob");
-    ASSERT_TRUE(Call(leases_, &LeaseService::Grant, grant).ok());
-    EXPECT_FALSE(Revoke(lease, "bob"));
-    EXPECT_TRUE(Revoke(lease, "ada"));
-  }
+  kv::v1::GrantLeaseRequest grant;
+  grant.set_ttl_ms(60'000);
+  grant.set_owner("ada");
+  *grant.mutable_request_id() = IdOfWrite(1);
+  const uint64_t lease = Call(leases_, &LeaseService::Grant, grant).value().lease();
+  grant.set_owner("bob");
+  ASSERT_TRUE(Call(leases_, &LeaseService::Grant, grant).ok());
+  EXPECT_FALSE(Revoke(lease, "bob"));
+  EXPECT_TRUE(Revoke(lease, "ada"));
 }
 
 TEST_F(LeaseServiceTest, RevokeChecksTheOwnerOfARowThatAnotherNodeHasWritten) {
@@ -274,10 +271,6 @@ TEST_F(LeaseServiceTest, BadRequestsWriteNothing) {
     list.set_page_token(token);
     EXPECT_TRUE(absl::IsInvalidArgument(Call(leases_, &LeaseService::List, list).status())) << token;
   }
-  SetClusterVersion(kCoordinationVersion - 1);
-  grant.set_ttl_ms(1000);
-  EXPECT_TRUE(absl::IsFailedPrecondition(Call(leases_, &LeaseService::Grant, grant).status()));
-  EXPECT_TRUE(absl::IsFailedPrecondition(KeepAlive(77)));
   EXPECT_EQ(SumOf(&ShardState::revision), 0);
 }
 

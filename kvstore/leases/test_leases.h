@@ -24,7 +24,7 @@ class LeaseFixture : public LoneStoreFixture {
   using Pending = std::shared_ptr<std::optional<absl::StatusOr<Response>>>;
 
   LeaseFixture() : LoneStoreFixture(kShards) {
-    SetClusterVersion(kCoordinationVersion);
+    GiveRoutesAMap();
     kv_.txn_writer().UseLeases(leases_.guards());
     StartStore(leases_.listener());
     simulator_.RunFor(absl::Seconds(5));  // past the grace period

@@ -177,7 +177,7 @@ class LockService::Calls {
   }
 
   Task<kv::v1::ObserveLockResponse> Observe(kv::v1::ObserveLockRequest request, CallTimes times) {
-    if (absl::Status valid = CheckCall(request.name()); !valid.ok()) co_return valid;
+    if (absl::Status valid = CheckLockName(request.name()); !valid.ok()) co_return valid;
     std::shared_ptr<QueueWatch> watch = FindWatch(request.name());
     while (true) {
       const Instant read_at = Now();
@@ -208,13 +208,8 @@ class LockService::Calls {
   size_t waiters() const { return waiters_; }
 
  private:
-  absl::Status CheckCall(const std::string& name) const {
-    const absl::Status valid = CheckLockName(name);
-    return valid.ok() ? kv_.router().CheckClusterVersion(kCoordinationVersion, "a lock") : valid;
-  }
-
-  absl::Status CheckCall(const std::string& name, uint64_t lease) const {
-    if (lease != 0 && lease <= kMaxLeaseId) return CheckCall(name);
+  static absl::Status CheckCall(const std::string& name, uint64_t lease) {
+    if (lease != 0 && lease <= kMaxLeaseId) return CheckLockName(name);
     return absl::InvalidArgumentError("a lock needs a lease; use an ID that Grant returned");
   }
 

@@ -258,9 +258,6 @@ TEST_F(LockServiceTest, BadRequestsAreRejected) {
   AcquireLockRequest braces = Request(lease);
   braces.set_name("a{");
   EXPECT_TRUE(absl::IsInvalidArgument(Acquire(braces).status()));
-  SetClusterVersion(kCoordinationVersion - 1);
-  EXPECT_TRUE(absl::IsFailedPrecondition(Acquire(Request(lease)).status()));
-  EXPECT_TRUE(absl::IsFailedPrecondition(Await(Observe(0, 0)).status()));
 }
 
 }  // namespace

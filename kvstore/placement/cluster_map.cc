@@ -11,8 +11,8 @@ namespace {
 
 using MapRow = internal::v1::ClusterMapRow;
 
-// Release 0.2 would drop the fields that it does not know, so it must not be able to read a row that has them.
-constexpr char kLegacyRow = 1;
+// The first byte of the row. Directories of format 5 store the first kind, which has only identities and targets.
+constexpr char kVersion5Row = 1;
 constexpr char kVersionedRow = 2;
 
 std::vector<raft::ReplicaId> ReplicaIds(const google::protobuf::RepeatedField<uint64_t>& ids) {
@@ -40,6 +40,14 @@ bool IsWellFormed(const ClusterMap& map) {
     return (shard == kMapShard || shards.IsLive(shard)) && std::ranges::count(group.target, group.leader) == 1 &&
            std::ranges::all_of(group.Replicas(), [&](auto replica) { return map.Find(NodeOf(replica)) != nullptr; });
   });
+}
+
+// A row of version 5 has no states. A node counts as removed once its successor has all its replicas for good.
+void MarkReplacedNodes(ClusterMap& map) {
+  for (ClusterMap::Node& node : map.nodes) {
+    const bool replaced = map.SuccessorOf(node) != nullptr && node.displaced == raft::kNobody && !map.HasReplicas(node);
+    if (replaced) node.state = ClusterMap::NodeState::kRemoved;
+  }
 }
 
 }  // namespace
@@ -100,26 +108,18 @@ bool ClusterMap::HasReplicas(const Node& node) const {
                              [&](const auto& entry) { return entry.second.ReplicaOn(node.number) != raft::kNobody; });
 }
 
-bool ClusterMap::IsRemoved(const Node& node) const {
-  if (version >= kScaleOutVersion) return node.state == NodeState::kRemoved;
-  return SuccessorOf(node) != nullptr && node.displaced == raft::kNobody && !HasReplicas(node);
-}
-
-ClusterMap::Group LegacyGroup(ShardId shard, std::vector<raft::ReplicaId> target) {
+ClusterMap::Group UnmovedGroup(ShardId shard, std::vector<raft::ReplicaId> target) {
   const raft::ReplicaId leader = target[shard % target.size()];
   return {.target = target, .members = std::move(target), .leader = leader};
 }
 
 std::string EncodeClusterMap(const ClusterMap& map) {
-  const bool legacy = map.version < kScaleOutVersion;
   MapRow row;
   for (const ClusterMap::Node& node : map.nodes) {
     auto& out = *row.add_nodes();
     out.set_number(node.number);
     out.set_id(node.id);
     out.set_name(node.name);
-    out.set_displaced(node.displaced.value());
-    if (legacy) continue;
     out.set_zone(node.zone);
     out.set_storage_off(!node.storage);
     out.set_state(static_cast<uint32_t>(node.state));
@@ -130,44 +130,41 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     auto& out = *row.add_groups();
     out.set_shard(shard);
     for (const raft::ReplicaId replica : group.target) out.add_copies(replica.value());
-    if (legacy) continue;
     for (const raft::ReplicaId replica : group.members) out.add_members(replica.value());
     for (const raft::ReplicaId replica : group.leaving) out.add_leaving(replica.value());
     out.set_leader(group.leader.value());
     out.set_epoch(group.epoch);
   }
-  if (!legacy) {
-    row.set_cluster_version(map.version);
-    row.set_replication_factor(map.replication_factor);
-    row.set_paused(map.paused);
-    row.set_awaited_nodes(map.awaited_nodes);
-    row.set_last_node_number(map.last_node_number);
-    row.set_founding_shards(map.founding_shards);
-    row.set_wanted_shards(map.wanted_shards);
-    row.set_auto_split(map.auto_split);
-    row.set_planned_shards(map.planned_shards);
-    row.set_split_phase(static_cast<uint32_t>(map.split_phase));
-    row.set_split_attempt(map.split_attempt);
-    row.set_unpaced_catch_up(map.unpaced_catch_up);
-    row.set_restoring(map.restoring);
-    row.set_origin(map.origin);
-  }
-  std::string bytes(1, legacy ? kLegacyRow : kVersionedRow);
+  row.set_cluster_version(map.version);
+  row.set_replication_factor(map.replication_factor);
+  row.set_paused(map.paused);
+  row.set_awaited_nodes(map.awaited_nodes);
+  row.set_last_node_number(map.last_node_number);
+  row.set_founding_shards(map.founding_shards);
+  row.set_wanted_shards(map.wanted_shards);
+  row.set_auto_split(map.auto_split);
+  row.set_planned_shards(map.planned_shards);
+  row.set_split_phase(static_cast<uint32_t>(map.split_phase));
+  row.set_split_attempt(map.split_attempt);
+  row.set_unpaced_catch_up(map.unpaced_catch_up);
+  row.set_restoring(map.restoring);
+  row.set_origin(map.origin);
+  std::string bytes(1, kVersionedRow);
   (void)row.AppendToString(&bytes);
   return bytes;
 }
 
 absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epoch) {
   MapRow row;
-  if (bytes.empty() || (bytes.front() != kLegacyRow && bytes.front() != kVersionedRow) ||
+  if (bytes.empty() || (bytes.front() != kVersion5Row && bytes.front() != kVersionedRow) ||
       !row.ParseFromArray(bytes.data() + 1, static_cast<int>(bytes.size() - 1)) ||
       row.cluster_version() > kNewestClusterVersion) {
     return absl::DataLossError("the cluster's map is damaged, or of a newer version");
   }
   const absl::Status damaged = absl::DataLossError("the cluster's map is damaged");
-  const bool legacy = bytes.front() == kLegacyRow;
-  ClusterMap map{.epoch = epoch};
-  if (!legacy) {
+  const bool is_version_5 = bytes.front() == kVersion5Row;
+  ClusterMap map{.epoch = epoch, .version = kOldestClusterVersion};
+  if (!is_version_5) {
     if (row.cluster_version() < kScaleOutVersion || row.replication_factor() % 2 == 0) return damaged;
     map.version = row.cluster_version();
     map.replication_factor = row.replication_factor();
@@ -194,12 +191,13 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
   for (const auto& group : row.groups()) {
     if (group.shard() > kMapShard || group.copies().empty()) return damaged;
     const auto shard = static_cast<ShardId>(group.shard());
-    map.groups[shard] = legacy
-                            ? LegacyGroup(shard, ReplicaIds(group.copies()))
+    map.groups[shard] = is_version_5
+                            ? UnmovedGroup(shard, ReplicaIds(group.copies()))
                             : ClusterMap::Group{ReplicaIds(group.copies()), group.epoch(), ReplicaIds(group.members()),
                                                 ReplicaIds(group.leaving()), raft::ReplicaId(group.leader())};
   }
   if (!IsWellFormed(map)) return damaged;
+  if (is_version_5) MarkReplacedNodes(map);
   return map;
 }
 

@@ -17,7 +17,7 @@
 // A replica ID has the node's number in its top 24 bits. The other 40 come from the epoch, so it is never reused.
 //
 // Read next: planner.h (which moves are needed), reconcile.h (the next map), controller.h (the actor that writes it),
-// placement.h (each node's copy of the map), operator_changes.h, legacy_planner.h (cluster version 5).
+// placement.h (each node's copy of the map), operator_changes.h, version_raise.h (maps of old cluster versions).
 #ifndef TROUPE_KVSTORE_PLACEMENT_CLUSTER_MAP_H_
 #define TROUPE_KVSTORE_PLACEMENT_CLUSTER_MAP_H_
 
@@ -56,7 +56,7 @@ struct ClusterMap {
     kRemoved,          // its data directory is refused
   };
 
-  // How far the split of the lowest shard is. Below cluster version 15 it is always kOrdered.
+  // How far the split of the lowest shard is. A stored map below version 15 always has kOrdered.
   enum class SplitPhase : uint8_t {
     kOrdered,      // it splits if more shards are wanted
     kWithdrawing,  // its log decides whether it splits
@@ -67,16 +67,18 @@ struct ClusterMap {
     uint32_t number = 0;  // never given again
     std::string id;       // a node whose disk was wiped is another node
     std::string name;
-    // Cluster version 5: the ID of this node's replicas, while their places belong to another node of its name and it
-    // may still return.
+    // Only in a stored map of version 5: the ID of this node's replicas, if another node of its name has taken them
+    // over and this one may still return.
     raft::ReplicaId displaced;
     std::string zone;
     bool storage = true;
     NodeState state = NodeState::kActive;
-    EtcdAddresses etcd = {};  // as of the node's last start, and empty below kEtcdMembersVersion
+    EtcdAddresses etcd = {};  // as of the node's last start
 
     // Whether the node is meant to hold replicas.
     bool Stores() const { return storage && (state == NodeState::kActive || state == NodeState::kDraining); }
+    // Whether the node was decommissioned, or another one has taken its place for good.
+    bool removed() const { return state == NodeState::kRemoved; }
     bool operator==(const Node&) const = default;
   };
 
@@ -102,7 +104,7 @@ struct ClusterMap {
   uint64_t epoch = 0;
   std::vector<Node> nodes;          // ascending by number
   std::map<ShardId, Group> groups;  // all shards, and kMapShard
-  uint32_t version = kOldestClusterVersion;
+  uint32_t version = kOldestServingVersion;
   uint32_t replication_factor = kDefaultReplicationFactor;
   bool paused = false;  // whether only repairs and decommissions move replicas
   // While a new cluster forms, the number of nodes that it waits for before it serves; otherwise 0.
@@ -138,8 +140,6 @@ struct ClusterMap {
   const Node* SuccessorOf(const Node& node) const;
   // Whether any group has, or may still have, a replica on this node.
   bool HasReplicas(const Node& node) const;
-  // Whether the node was decommissioned, or another one has taken its place for good.
-  bool IsRemoved(const Node& node) const;
   // The ID of a replica that the next epoch puts on a node.
   raft::ReplicaId NewReplicaId(uint32_t node) const { return MakeReplicaId(node, epoch + 2); }
   // Whether the replica was placed at this epoch or before. Only then does its absence say that it was removed.
@@ -147,8 +147,7 @@ struct ClusterMap {
   bool operator==(const ClusterMap&) const = default;
 };
 
-// The epoch is not part of the row. At cluster version 5 the row is one that release 0.2 reads, and it has no more than
-// the nodes' names and the groups' targets.
+// The epoch is not part of the row. A stored row of version 5 can be decoded, but only encoded after RaiseVersion.
 std::string EncodeClusterMap(const ClusterMap& map);
 absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view row, uint64_t epoch);
 
@@ -156,8 +155,8 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view row, uint64_t epoch
 std::string EncodeSavedMap(const ClusterMap& map);
 absl::StatusOr<ClusterMap> DecodeSavedMap(std::string_view saved);
 
-// A group at cluster version 5, where the target is all that is known.
-ClusterMap::Group LegacyGroup(ShardId shard, std::vector<raft::ReplicaId> target);
+// A group whose members are its target, and which has never moved.
+ClusterMap::Group UnmovedGroup(ShardId shard, std::vector<raft::ReplicaId> target);
 
 }  // namespace troupe
 

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "kvstore/placement/legacy_planner.h"
 #include "kvstore/placement/map_events.h"
+#include "kvstore/placement/operator_changes.h"
 #include "kvstore/placement/split_orders.h"
 
 namespace troupe {
@@ -74,7 +74,6 @@ void PlacementController::Step(Context& context) {
   if (awaiting_map_) return;
   if (context.Now() >= next_read_ || host_.beats->map_epoch() > map_.epoch) return ReadMap(context);
   ContactPeers(context);
-  if (map_.version < kScaleOutVersion) return PlanLegacyMap(context);
   AskMovingShards(context);
   AskSplittingShard(context);
   AskNewChildren(context);
@@ -95,6 +94,11 @@ void PlacementController::ReadMap(Context& context) {
     if (!read->record.has_value()) return WriteMap(FoundingMap(host_.settings, host_.self), context);
     absl::StatusOr<ClusterMap> map = DecodeClusterMap(read->record->value, read->record->version);
     if (!map.ok()) return context.Fail(map.status());
+    if (map->version < kOldestServingVersion) {
+      LOG(INFO) << "raising the cluster from version " << map->version << " to " << kOldestServingVersion;
+      RaiseVersion(*map, kOldestServingVersion);
+      return WriteMap(*std::move(map), context);
+    }
     Adopt(*std::move(map), context);
     ForgetRemovedNodes(map_, context);
   });
@@ -141,7 +145,7 @@ void PlacementController::ContactPeers(Context& context) {
 }
 
 void PlacementController::Contact(const swim::Node& node, Peer& peer, Context& context) {
-  const bool admitted = map_.version < kScaleOutVersion || map_.Find(node.id) != nullptr;
+  const bool admitted = map_.Find(node.id) != nullptr;
   if (peer.profile.has_value() && (peer.epoch >= map_.epoch || !admitted)) return;
   const absl::StatusOr<Address<Placement>> placement = host_.cluster.Lookup<Placement>(PlacementName(node.name));
   if (!placement.ok()) return;
@@ -162,9 +166,6 @@ void PlacementController::Contact(const swim::Node& node, Peer& peer, Context& c
   context.Then(placement->Ask(GetNodeProfile{}, kAskTimeout),
                [this, context, answered, node](absl::StatusOr<NodeProfile> profile) mutable {
                  Peer* peer = answered();
-                 if (absl::IsUnimplemented(profile.status())) {
-                   profile = NodeProfile{.id = node.id, .supported_version = kOldestClusterVersion};
-                 }
                  if (peer == nullptr || !profile.ok() || profile->id != node.id) return;
                  profile->name = node.name;
                  peer->profile = *std::move(profile);
@@ -187,7 +188,7 @@ void PlacementController::AskMovingShards(Context& context) {
 
 void PlacementController::AskSplittingShard(Context& context) {
   const std::optional<ShardId> shard = map_.SplittingShard();
-  if (!shard.has_value() || map_.version < kSplitWithdrawalVersion || host_.known_shards().IsRetired(*shard)) return;
+  if (!shard.has_value() || host_.known_shards().IsRetired(*shard)) return;
   if (std::exchange(asking_splitting_shard_, true)) return;
   context.Then(host_.ask_shard(*shard, kAskTimeout), [this](const absl::StatusOr<ShardState>& state) {
     asking_splitting_shard_ = false;
@@ -256,25 +257,6 @@ void PlacementController::PlanNextMap(Context& context) {
   if (next != map_) WriteMap(std::move(next), context);
 }
 
-void PlacementController::PlanLegacyMap(Context& context) {
-  std::vector<LiveNode> live;
-  for (const auto& [id, peer] : peers_) {
-    if (peer.profile.has_value() && peer.profile->storage) live.push_back({id, peer.profile->name});
-  }
-  std::ranges::sort(live, {}, &LiveNode::name);
-  if (ClusterMap next = PlanLegacyGrowth(map_, live); next != map_) return WriteMap(std::move(next), context);
-  if (!ReplacementPending(map_, live)) return;
-  awaiting_map_ = true;
-  context.Then(host_.ask_all_shards(kAskTimeout), [this, context, live](absl::StatusOr<GroupStates> groups) mutable {
-    context.Then(host_.ask_shard(kMapShard, kAskTimeout), [=, this](const absl::StatusOr<ShardState>& own) mutable {
-      awaiting_map_ = false;
-      if (!groups.ok() || !own.ok()) return;
-      groups->emplace_back(*own);
-      if (ClusterMap next = PlanReplacements(map_, live, *groups); next != map_) WriteMap(std::move(next), context);
-    });
-  });
-}
-
 // A dead node cannot leave gossip by itself, whether it was decommissioned, or the map has dropped it as an application
 // node or never admitted it.
 void PlacementController::ForgetAsFollower(Context& context) {
@@ -290,15 +272,14 @@ void PlacementController::ForgetAsFollower(Context& context) {
 }
 
 void PlacementController::ForgetRemovedNodes(const ClusterMap& map, Context& context) {
-  const auto is_removed = [](const ClusterMap::Node& node) { return node.state == ClusterMap::NodeState::kRemoved; };
   for (const swim::Member& member : host_.cluster.Members()) {
     if (member.state != swim::State::kDead) continue;
     // Gossip has one entry for each name, which may stand for another directory that is expected back.
-    const auto expected = [&](const auto& node) { return node.name == member.node.name && !is_removed(node); };
-    const bool dropped = map.version >= kScaleOutVersion && context.Now() - member.since >= host_.replace_after &&
-                         std::ranges::none_of(map.nodes, expected);
+    const auto expected = [&](const auto& node) { return node.name == member.node.name && !node.removed(); };
+    const bool dropped =
+        context.Now() - member.since >= host_.replace_after && std::ranges::none_of(map.nodes, expected);
     const ClusterMap::Node* node = map.Find(member.node.id);
-    if (!dropped && (node == nullptr || !is_removed(*node))) continue;
+    if (!dropped && (node == nullptr || !node->removed())) continue;
     context.Then(host_.cluster.Forget(member.node.name, kAskTimeout), [](const absl::Status&) {});
   }
 }

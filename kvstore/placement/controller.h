@@ -20,7 +20,6 @@
 #include "kvstore/placement/node_conditions.h"
 #include "kvstore/placement/placement.h"
 #include "kvstore/placement/reconcile.h"
-#include "kvstore/placement/replacement.h"
 #include "kvstore/replica/host/beats.h"
 #include "kvstore/replica/replica.h"
 
@@ -33,8 +32,6 @@ struct ControllerHost {
   std::shared_ptr<const std::atomic<bool>> leads_map;
   // Asks the leader of a group for its state.
   std::function<Future<ShardState>(ShardId, Duration timeout)> ask_shard;
-  // Does that for all shards.
-  std::function<Future<GroupStates>(Duration timeout)> ask_all_shards;
   // The shards that this node routes to. They include a split that is not published yet.
   std::function<ShardMap()> known_shards;
   // For the first map of a new cluster.
@@ -90,7 +87,6 @@ class PlacementController : public Actor<PlacementController> {
   bool SplitIsDone(Instant now) const;
   NodeObservations Observe(const ClusterMap& map) const;
   void PlanNextMap(Context& context);
-  void PlanLegacyMap(Context& context);
   void ForgetRemovedNodes(const ClusterMap& map, Context& context);
   // Gossip tells no newcomer of the dead, so the leader may not know all that this node does.
   void ForgetAsFollower(Context& context);

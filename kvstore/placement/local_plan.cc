@@ -11,7 +11,7 @@ LocalPlan PlanLocalReplicas(const ClusterMap& map, uint32_t node, const Replicas
     const raft::ReplicaId wanted = group.ReplicaOn(node);
     if (const auto here = present.find(shard); here != present.end()) {
       const bool removed = here->second != group.ReplicaOn(NodeOf(here->second)) && map.Knows(here->second);
-      if (removed && map.version >= kScaleOutVersion) plan.erase.push_back(shard);
+      if (removed) plan.erase.push_back(shard);
       continue;
     }
     const auto tombstone = tombstones.find(shard);

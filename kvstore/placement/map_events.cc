@@ -37,7 +37,7 @@ std::vector<NodeEvent> DescribeMapChange(const ClusterMap& before, const Cluster
   const auto add = [&](std::string subject, std::string text) {
     events.push_back({NodeEvent::Kind::kPlacement, std::move(subject), std::move(text)});
   };
-  if (before.groups.empty() || after.version < kScaleOutVersion) return events;
+  if (before.groups.empty()) return events;
   if (after.version != before.version) {
     add("cluster", absl::StrCat("is at version ", after.version, "; older releases can no longer run"));
     return events;

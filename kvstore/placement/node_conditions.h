@@ -29,7 +29,7 @@ struct NodeConditions {
   std::map<uint32_t, Liveness> liveness;  // by node number; a node that is missing here is kDown
   std::set<uint32_t> full_disks;
   std::set<uint32_t> unfit;  // the nodes that decline to lead for now, for a slow or full disk or a broken link
-  // The reports of the nodes that are up, and what they say of each shard. Releases up to 0.6 make none.
+  // The reports of the nodes that are up, and what they say of each shard.
   SpaceByNode space = {};
   std::map<ShardId, StateSize> shard_sizes = {};
   std::set<uint32_t> split_lacks_space = {};  // the nodes whose replica has failed to get space for the current split

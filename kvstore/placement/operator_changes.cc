@@ -59,7 +59,6 @@ absl::Status CheckCanSpare(const ClusterMap& map, const NodeConditions& conditio
 }  // namespace
 
 absl::Status SetDraining(ClusterMap& map, const std::string& name, bool draining) {
-  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "draining a node"); !ready.ok()) return ready;
   const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
   if (nodes.empty()) return NoSuchNode(map, name);
   if (nodes.back()->state == MapNodeState::kDecommissioning) {
@@ -74,9 +73,6 @@ absl::Status SetDraining(ClusterMap& map, const std::string& name, bool draining
 }
 
 absl::StatusOr<std::string> Decommission(ClusterMap& map, const NodeConditions& conditions, const std::string& name) {
-  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "decommissioning a node"); !ready.ok()) {
-    return ready;
-  }
   const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
   if (nodes.empty()) {
     const auto removed = std::ranges::find(map.nodes.rbegin(), map.nodes.rend(), name, &ClusterMap::Node::name);
@@ -93,9 +89,6 @@ absl::StatusOr<std::string> Decommission(ClusterMap& map, const NodeConditions& 
 }
 
 absl::Status CancelDecommission(ClusterMap& map, const std::string& name) {
-  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "decommissioning a node"); !ready.ok()) {
-    return ready;
-  }
   const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
   if (nodes.empty()) return NoSuchNode(map, name);
   for (ClusterMap::Node* node : nodes) {
@@ -104,19 +97,9 @@ absl::Status CancelDecommission(ClusterMap& map, const std::string& name) {
   return absl::OkStatus();
 }
 
-absl::Status SetPaused(ClusterMap& map, bool paused) {
-  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "rebalancing"); !ready.ok()) return ready;
-  map.paused = paused;
-  return absl::OkStatus();
-}
-
 absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas) {
   if (replicas != 1 && replicas != 3 && replicas != 5) {
     return absl::InvalidArgumentError(absl::StrCat("the replication factor is 1, 3 or 5, not ", replicas));
-  }
-  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "changing the replication factor");
-      !ready.ok()) {
-    return ready;
   }
   map.replication_factor = replicas;
   return absl::OkStatus();
@@ -125,11 +108,9 @@ absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas) {
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards) {
   const ShardMap present = map.shard_map();
   const bool splitting = map.SplittingShard().has_value();
-  const bool must_finish = splitting && map.version < kSplitWithdrawalVersion;
-  const int least = present.size() + (must_finish ? 1 : 0);
-  if (std::cmp_less(shards, least)) {
-    return absl::InvalidArgumentError(absl::StrCat("shards cannot be merged, and the cluster has ", least,
-                                                   must_finish ? " after the current split" : "", "; choose ", least,
+  if (std::cmp_less(shards, present.size())) {
+    return absl::InvalidArgumentError(absl::StrCat("shards cannot be merged, and the cluster has ", present.size(),
+                                                   "; choose ", present.size(),
                                                    " or more, or restore a backup into a new cluster"));
   }
   if (std::cmp_greater(shards, present.max_size())) {
@@ -142,19 +123,9 @@ absl::Status SetWantedShards(ClusterMap& map, uint32_t shards) {
     if (splitting) map.split_phase = ClusterMap::SplitPhase::kWithdrawing;
     return absl::OkStatus();
   }
-  if (absl::Status ready = RequireVersion(map.version, kSplitVersion, "splitting shards"); !ready.ok()) return ready;
   map.founding_shards = present.founding();
   map.wanted_shards = static_cast<int>(shards);
-  if (!splitting && map.version >= kSplitWithdrawalVersion) map.split_phase = ClusterMap::SplitPhase::kNotOrdered;
-  return absl::OkStatus();
-}
-
-absl::Status SetCatchUpPacing(ClusterMap& map, bool on) {
-  if (!on) {
-    absl::Status ready = RequireVersion(map.version, kPacingSwitchVersion, "turning pacing off");
-    if (!ready.ok()) return ready;
-  }
-  map.unpaced_catch_up = !on;
+  if (!splitting) map.split_phase = ClusterMap::SplitPhase::kNotOrdered;
   return absl::OkStatus();
 }
 
@@ -170,12 +141,8 @@ absl::Status SetRestoring(ClusterMap& map, bool restoring, const std::string& or
   return absl::OkStatus();
 }
 
-absl::Status SetAutoSplit(ClusterMap& map, bool on) {
-  if (on == map.auto_split) return absl::OkStatus();
-  if (absl::Status ready = RequireVersion(map.version, kSplitVersion, "splitting shards"); !ready.ok()) return ready;
-  map.auto_split = on;
-  map.planned_shards = 0;
-  return absl::OkStatus();
+void SetAutoSplit(ClusterMap& map, bool on) {
+  if (std::exchange(map.auto_split, on) != on) map.planned_shards = 0;
 }
 
 void PlanForBytes(ClusterMap& map, uint64_t bytes, uint32_t max_shards) {
@@ -190,12 +157,9 @@ absl::Status OrderPlannedSplit(ClusterMap& map) {
   return due ? SetWantedShards(map, map.shards() + 1) : absl::OkStatus();
 }
 
-// Version 5 does not record the groups' actual members, so each group has to confirm its target.
-void RaiseVersion(ClusterMap& map) {
+void RaiseVersion(ClusterMap& map, uint32_t version) {
+  // A stored map of version 5 does not record the groups' actual members, so each group has to confirm its target.
   if (map.version < kScaleOutVersion) {
-    for (ClusterMap::Node& node : map.nodes) {
-      if (map.IsRemoved(node)) node.state = MapNodeState::kRemoved;
-    }
     for (auto& [shard, group] : map.groups) {
       group.epoch = map.epoch + 1;
       group.members.clear();
@@ -207,7 +171,7 @@ void RaiseVersion(ClusterMap& map) {
     for (ClusterMap::Node& node : map.nodes) node.displaced = raft::kNobody;
     map.last_node_number = map.nodes.back().number;
   }
-  map.version = kNewestClusterVersion;
+  map.version = version;
 }
 
 }  // namespace troupe

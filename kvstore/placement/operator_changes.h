@@ -19,16 +19,13 @@ absl::Status SetDraining(ClusterMap& map, const std::string& name, bool draining
 absl::StatusOr<std::string> Decommission(ClusterMap& map, const NodeConditions& conditions, const std::string& name);
 absl::Status CancelDecommission(ClusterMap& map, const std::string& name);
 
-absl::Status SetPaused(ClusterMap& map, bool paused);
 absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
-// May lower an earlier order. The present number asks the shard to withdraw the current split (split_orders.h), which
-// is refused below cluster version 15.
+// May lower an earlier order. The present number asks the shard to withdraw the current split (split_orders.h).
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards);
-absl::Status SetCatchUpPacing(ClusterMap& map, bool on);
 // An empty `origin` keeps the present one.
 absl::Status SetRestoring(ClusterMap& map, bool restoring, const std::string& origin);
 // Turning it off drops the splits that are only planned.
-absl::Status SetAutoSplit(ClusterMap& map, bool on);
+void SetAutoSplit(ClusterMap& map, bool on);
 // Plans the splits that the policy wants for so much data, if it is on and not paused. Unless `max_shards` is
 // 0, the plan stops at the last complete doubling within it.
 void PlanForBytes(ClusterMap& map, uint64_t bytes, uint32_t max_shards = 0);
@@ -36,7 +33,7 @@ void PlanForBytes(ClusterMap& map, uint64_t bytes, uint32_t max_shards = 0);
 absl::Status OrderPlannedSplit(ClusterMap& map);
 
 // Raises the cluster version to the newest. Every node that may hold a replica must have raised its directory format.
-void RaiseVersion(ClusterMap& map);
+void RaiseVersion(ClusterMap& map, uint32_t version);
 
 }  // namespace troupe
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/placement/replacement.h"
 #include "kvstore/replica/links/raft_links.h"
 #include "kvstore/storage/node_space_wire.h"
 #include "troupe/internal/v1/raft.pb.h"
@@ -15,13 +14,13 @@ namespace {
 
 constexpr Duration kPause = absl::Milliseconds(200);
 constexpr Duration kPullTimeout = absl::Seconds(2);
+constexpr Duration kRaiseFormatTimeout = absl::Minutes(1);
 // While replicas move, the map changes many times a second. Tombstones make it safe to restart from an older one.
 constexpr Duration kSaveInterval = absl::Seconds(1);
 constexpr char kReplacementSubject[] = "replacement";
 
 // Whether an earlier data directory of this node holds replicas that cannot be rebuilt from others.
 bool WaitsForPreviousDirectory(const ClusterMap& map, const ClusterMap::Node& self) {
-  if (map.version < kScaleOutVersion) return NodeToReplace(map, self) != nullptr;
   return std::ranges::any_of(map.groups, [&](const auto& entry) {
     const std::vector<raft::ReplicaId>& members = entry.second.members;
     if (members.size() != 1) return false;
@@ -139,6 +138,27 @@ void Placement::Started(Context& context) {
   context.Every(kPause, LookAtMap{});
   saved_epoch_ = map_.epoch;
   if (map_.epoch > 0) Announce();
+  if (!host_.raise->done()) context.After(host_.time_to_meet_peers, PeersMet{});
+}
+
+void Placement::Handle(PeersMet, Context& context) {
+  if (!host_.raise->BeginToRaiseFormat()) return;
+  context.Then(context.self().Ask(RaiseFormat{host_.self.id, kOldestServingVersion}, kRaiseFormatTimeout),
+               [this](const absl::Status& raised) {
+                 if (!raised.ok()) return host_.refused(raised);
+                 host_.raise->OnFormatRaised();
+               });
+}
+
+void Placement::Handle(TakeMap taken, Context& context) {
+  RefuseIfTooOld(taken.map);
+  Take(std::move(taken.map), context);
+}
+
+// Only an earlier release offers such a map. A node that has a newer one ignores it.
+void Placement::RefuseIfTooOld(const ClusterMap& offered) const {
+  if (map_.epoch > 0 || offered.version >= kOldestServingVersion) return;
+  host_.refused(EarlierReleaseError(host_.raise->last_earlier_peer()));
 }
 
 void Placement::Handle(LookAtMap, Context& context) {
@@ -151,10 +171,26 @@ void Placement::Handle(GetMap, Reply<TakeMap> reply, Context&) {
   reply(TakeMap{map_});
 }
 
-void Placement::Handle(GetNodeProfile, Reply<NodeProfile> reply, Context&) {
+NodeProfile Placement::Profile() const {
   NodeProfile profile = host_.self;
   profile.space = std::make_shared<const NodeSpace>(host_.space->Report());
-  reply(std::move(profile));
+  return profile;
+}
+
+// The controller puts a new node into the map as soon as it has the profile. So a node that joins an earlier release
+// first looks at the cluster's version, and leaves no trace in the map if it cannot serve there.
+void Placement::Handle(GetNodeProfile, Reply<NodeProfile> reply, Context& context) {
+  const std::string peer = host_.raise->last_earlier_peer();
+  if (map_.epoch > 0 || peer.empty()) return reply(Profile());
+  const absl::StatusOr<Address<Placement>> placement = host_.cluster.Lookup<Placement>(PlacementName(peer));
+  if (absl::IsNotFound(placement.status())) return reply(absl::UnavailableError("this node is still joining"));
+  if (!placement.ok()) return reply(Profile());
+  context.Then(placement->Ask(GetMap{}, kPullTimeout / 2),
+               [this, reply = std::move(reply)](const absl::StatusOr<TakeMap>& theirs) mutable {
+                 if (!theirs.ok() || theirs->map.version >= kOldestServingVersion) return reply(Profile());
+                 reply(absl::FailedPreconditionError("the cluster's version is too old for this node"));
+                 RefuseIfTooOld(theirs->map);
+               });
 }
 
 void Placement::Handle(AwaitMap, Reply<void> reply, Context&) {
@@ -177,10 +213,10 @@ void Placement::Handle(const RaiseFormat& raise, Reply<void> reply, Context& con
 }
 
 void Placement::Take(ClusterMap map, Context& context) {
-  if (map.epoch <= map_.epoch) return;
+  if (map.epoch <= map_.epoch || map.version < kOldestServingVersion) return;
   if (map.version > host_.self.directory_format) {
     // An older release must refuse this directory before anything new is written to it.
-    Future<void> raised = context.self().Ask(RaiseFormat{host_.self.id, map.version}, absl::Minutes(1));
+    Future<void> raised = context.self().Ask(RaiseFormat{host_.self.id, map.version}, kRaiseFormatTimeout);
     return context.Then(std::move(raised), [this, context, map = std::move(map)](const absl::Status& done) mutable {
       if (done.ok()) return Take(std::move(map), context);
       LOG_EVERY_N(WARNING, 50) << "cannot raise the format of the data directory: " << done.message();
@@ -191,7 +227,7 @@ void Placement::Take(ClusterMap map, Context& context) {
   map_ = std::move(map);
   // The first save also precedes the node's first replica in the log, and so tells a restart the number of shards.
   const ClusterMap::Node* self = map_.Find(host_.self.id);
-  if (!was_formed || shards_change || (self != nullptr && map_.IsRemoved(*self))) next_save_ = Instant();
+  if (!was_formed || shards_change || (self != nullptr && self->removed())) next_save_ = Instant();
   SaveIfDue(context.Now());
   Announce();
 }
@@ -204,9 +240,8 @@ void Placement::Announce() {
   for (Reply<void>& reply : std::exchange(waiting_, {})) reply(absl::OkStatus());
 }
 
-// At cluster version 5 nothing fences an old map, so none is saved.
 void Placement::SaveIfDue(Instant now) {
-  if (map_.version < kScaleOutVersion || saved_epoch_ == map_.epoch || now < next_save_) return;
+  if (saved_epoch_ == map_.epoch || now < next_save_) return;
   if (host_.beats->own_disk().room == DiskRoom::kNone && saved_epoch_ > 0) return;
   saved_epoch_ = map_.epoch;
   next_save_ = now + kSaveInterval;

@@ -14,6 +14,7 @@
 #include "cluster/cluster.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/reconcile.h"
+#include "kvstore/placement/version_raise.h"
 #include "kvstore/replica/host/beats.h"
 #include "kvstore/storage/log_writer.h"
 #include "kvstore/storage/space_account.h"
@@ -22,6 +23,8 @@ namespace troupe {
 
 // Comes several times a second: everything here is done again until it is done.
 struct LookAtMap {};
+// Ends the first step of version_raise.h.
+struct PeersMet {};
 // A map that the map group has committed. One that is not newer than the node's is ignored.
 struct TakeMap {
   ClusterMap map;
@@ -32,7 +35,7 @@ struct GetMap {
 };
 // The answer comes when this node has a map, and the cluster has formed.
 struct AwaitMap {};
-// A node of release 0.2 answers kUnimplemented. The profile's name is not set.
+// The profile's name is not set.
 struct GetNodeProfile {
   using Result = NodeProfile;
 };
@@ -43,7 +46,7 @@ struct RaiseFormat {
   uint32_t format = 0;
 };
 
-// As SpaceAccount::ReserveForRestore. Release 0.6 answers kUnimplemented.
+// As SpaceAccount::ReserveForRestore.
 struct RestoreClaim {
   uint64_t missing_bytes = 0;
 };
@@ -62,6 +65,11 @@ struct PlacementHost {
   std::function<absl::Status(uint32_t format)> save_format;
   // Called in the actor's turns with each newer map.
   std::function<void(const ClusterMap&)> take;
+  std::shared_ptr<VersionRaise> raise;
+  // How long the first step of version_raise.h lasts.
+  Duration time_to_meet_peers;
+  // Ends the process.
+  std::function<void(const absl::Status& reason)> refused;
 };
 
 class Placement : public Actor<Placement> {
@@ -71,16 +79,19 @@ class Placement : public Actor<Placement> {
   void Started(Context& context);
 
   void Handle(LookAtMap, Context& context);
-  void Handle(TakeMap taken, Context& context) { Take(std::move(taken.map), context); }
+  void Handle(PeersMet, Context& context);
+  void Handle(TakeMap taken, Context& context);
   void Handle(GetMap, Reply<TakeMap> reply, Context&);
   void Handle(AwaitMap, Reply<void> reply, Context&);
-  void Handle(GetNodeProfile, Reply<NodeProfile> reply, Context&);
+  void Handle(GetNodeProfile, Reply<NodeProfile> reply, Context& context);
   void Handle(ReserveForRestore reserve, Reply<RestoreClaim> reply, Context&) {
     reply(RestoreClaim{host_.space->ReserveForRestore(reserve.bytes)});
   }
   void Handle(const RaiseFormat& raise, Reply<void> reply, Context& context);
 
  private:
+  NodeProfile Profile() const;
+  void RefuseIfTooOld(const ClusterMap& offered) const;
   void Take(ClusterMap map, Context& context);
   void Announce();
   void SaveIfDue(Instant now);

@@ -398,14 +398,12 @@ MoveReason InferReason(const ClusterMap& map, const NodeConditions& conditions, 
 }  // namespace
 
 std::vector<ReplicaMove> PlanMoves(const ClusterMap& map, const NodeConditions& conditions) {
-  if (map.version < kScaleOutVersion) return {};
   MovePlanner planner(map, conditions);
   planner.Plan();
   return std::move(planner.moves());
 }
 
 std::vector<SpaceShortage> MoveShortages(const ClusterMap& map, const NodeConditions& conditions) {
-  if (map.version < kScaleOutVersion) return {};
   MovePlanner planner(map, conditions);
   planner.Plan();
   std::vector<SpaceShortage> shortages;

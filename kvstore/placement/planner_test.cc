@@ -10,7 +10,6 @@
 #include "actor/base/random.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/placement/legacy_planner.h"
 #include "kvstore/placement/local_plan.h"
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
@@ -375,12 +374,8 @@ TEST_F(PlannerTest, ARefusedShardCountChangesNothing) {
   };
   EXPECT_THAT(refusal(2), HasSubstr("cannot be merged"));
   EXPECT_THAT(refusal(769), HasSubstr("at most 768"));
-  map_.version = kSplitVersion - 1;
-  EXPECT_THAT(refusal(4), HasSubstr("troupe upgrade finalize"));
   EXPECT_EQ(refusal(3), "");
-  map_.version = kSplitVersion;
   EXPECT_EQ(SetWantedShards(map_, 768), absl::OkStatus());
-  EXPECT_THAT(refusal(3), HasSubstr("4 after the current split"));
   EXPECT_EQ(SetWantedShards(map_, 4), absl::OkStatus());
 }
 
@@ -532,8 +527,8 @@ TEST_F(PlannerTest, ANewClusterAwaitsItsStorageNodesAndTheirReplicas) {
 TEST_F(PlannerTest, ANewDirectoryReplacesTheOldOneAtOnceWhichIsRemovedLast) {
   Create(3);
   AdmitNodes(map_, {Add("n2")});
-  while (Step()) EXPECT_TRUE(!map_.IsRemoved(*map_.Find(2)) || !map_.HasReplicas(*map_.Find(2)));
-  EXPECT_TRUE(map_.IsRemoved(*map_.Find(2)));
+  while (Step()) EXPECT_TRUE(!map_.Find(2)->removed() || !map_.HasReplicas(*map_.Find(2)));
+  EXPECT_TRUE(map_.Find(2)->removed());
   EXPECT_EQ(Replicas(4), 64);
   EXPECT_THAT(NodesOf(kMapShard), UnorderedElementsAre(1, 3, 4));
 }
@@ -542,13 +537,13 @@ TEST_F(PlannerTest, DecommissionNeedsEnoughOtherNodesAndGoesOnWhilePaused) {
   Create(3);
   EXPECT_TRUE(absl::IsFailedPrecondition(Decommission(map_, Conditions(), "n1").status()));
   EXPECT_TRUE(absl::IsNotFound(Decommission(map_, Conditions(), "n9").status()));
-  ASSERT_TRUE(SetPaused(map_, true).ok());
+  map_.paused = true;
   Join(1);
   EXPECT_EQ(Settle(), 0);
   ASSERT_TRUE(Decommission(map_, Conditions(), "n1").ok());
   EXPECT_FALSE(Decommission(map_, Conditions(), "n2").ok());
   EXPECT_EQ(Settle(), 64);
-  EXPECT_TRUE(map_.IsRemoved(*map_.Find(1)));
+  EXPECT_TRUE(map_.Find(1)->removed());
   EXPECT_EQ(*Decommission(map_, Conditions(), "n1"), map_.Find(1)->id);
   EXPECT_FALSE(CancelDecommission(map_, "n1").ok());
 }
@@ -633,15 +628,16 @@ TEST_F(PlannerTest, RandomOperationsAlwaysEndBalanced) {
   }
 }
 
-TEST_F(PlannerTest, NothingMovesAtVersion5AndAnUpgradeConfirmsEveryGroup) {
-  std::vector<LiveNode> live;
-  for (const char* name : {"n1", "n2", "n3", "n4"}) live.push_back({Add(name).id, name});
-  map_ = PlanLegacyGrowth(LegacyFoundingMap(64, live.front()), live);
-  EXPECT_EQ(EncodeClusterMap(map_).front(), 1) << "release 0.2 reads only this";
-  EXPECT_THAT(PlanMoves(map_, Conditions()), IsEmpty());
-  EXPECT_THAT(std::string(SetDraining(map_, "n1", true).message()), HasSubstr("troupe upgrade finalize"));
-  RaiseVersion(map_);
-  EXPECT_EQ(EncodeClusterMap(map_).front(), 2);
+TEST_F(PlannerTest, RaisingAMapOfVersion5ConfirmsEveryGroup) {
+  map_ = {.epoch = 2, .version = kOldestClusterVersion};
+  for (uint32_t number = 1; number <= 4; ++number) {
+    const std::string name = absl::StrCat("n", number);
+    map_.nodes.push_back({number, Add(name).id, name});
+  }
+  const std::vector<raft::ReplicaId> first_three = {MakeReplicaId(1, 1), MakeReplicaId(2, 3), MakeReplicaId(3, 3)};
+  for (ShardId shard = 0; shard < 64; ++shard) map_.groups[shard] = UnmovedGroup(shard, first_three);
+  map_.groups[kMapShard] = UnmovedGroup(kMapShard, first_three);
+  RaiseVersion(map_, kOldestServingVersion);
   EXPECT_TRUE(map_.groups.at(7).Moving());
   observed_.full_disks = {1};
   for (const ReplicaMove& move : PlanMoves(map_, Conditions())) EXPECT_EQ(move.reason, ReplicaMove::Reason::kBalance);

@@ -5,7 +5,6 @@
 #include <span>
 
 #include "kvstore/placement/leader_planner.h"
-#include "kvstore/placement/legacy_planner.h"
 #include "kvstore/placement/planner.h"
 
 namespace troupe {
@@ -113,13 +112,15 @@ bool HasFormed(const ClusterMap& map, const NodeConditions& conditions) {
 }  // namespace
 
 ClusterMap FoundingMap(const ClusterSettings& settings, const NodeProfile& founder) {
-  ClusterMap map = LegacyFoundingMap(settings.shards, {founder.id, founder.name});
-  if (founder.directory_format < kScaleOutVersion) return map;
-  map.version = founder.directory_format;
-  map.replication_factor = settings.replication_factor;
-  map.awaited_nodes = settings.awaited_nodes;
-  map.auto_split = settings.auto_split && map.version >= kSplitVersion;
-  map.last_node_number = kFounder;
+  ClusterMap map{.nodes = {{kFounder, founder.id, founder.name}},
+                 .version = std::max(founder.directory_format, kOldestServingVersion),
+                 .replication_factor = settings.replication_factor,
+                 .awaited_nodes = settings.awaited_nodes,
+                 .last_node_number = kFounder,
+                 .auto_split = settings.auto_split};
+  const ClusterMap::Group alone = UnmovedGroup(0, {MakeReplicaId(kFounder, 1)});
+  for (ShardId shard = 0; shard < settings.shards; ++shard) map.groups[shard] = alone;
+  map.groups[kMapShard] = alone;
   AdmitNodes(map, {founder});
   return map;
 }
@@ -131,7 +132,7 @@ void AdmitNodes(ClusterMap& map, const std::vector<NodeProfile>& live) {
     if (node == map.nodes.end()) node = map.nodes.insert(node, {++map.last_node_number, profile.id, profile.name});
     node->zone = profile.zone;
     node->storage = profile.storage;
-    if (map.version >= kEtcdMembersVersion) node->etcd = profile.etcd;
+    node->etcd = profile.etcd;
   }
 }
 
@@ -143,7 +144,7 @@ void PublishSplit(ClusterMap& map) {
   map.founding_shards = before.founding();
   map.wanted_shards = map.ShardsWanted();
   map.split_attempt = 0;
-  if (map.version >= kSplitWithdrawalVersion) map.split_phase = ClusterMap::SplitPhase::kNotOrdered;
+  map.split_phase = ClusterMap::SplitPhase::kNotOrdered;
 }
 
 void Reconcile(ClusterMap& map, const NodeConditions& conditions, const std::map<ShardId, uint64_t>& settled) {
@@ -152,7 +153,11 @@ void Reconcile(ClusterMap& map, const NodeConditions& conditions, const std::map
   if (map.awaited_nodes > 0 && HasFormed(map, conditions)) map.awaited_nodes = 0;
   // Leaders that are balanced before the replicas are would change twice.
   const bool replicas_placed = StartMoves(map, conditions);
-  replicas_placed && !map.paused ? BalanceLeaders(map, conditions) : ReplaceUnfitLeaders(map, conditions);
+  if (replicas_placed && !map.paused) {
+    BalanceLeaders(map, conditions);
+  } else {
+    ReplaceUnfitLeaders(map, conditions);
+  }
 }
 
 }  // namespace troupe

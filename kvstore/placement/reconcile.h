@@ -1,5 +1,4 @@
-// Computes the next cluster map from the present one and from what has happened since. Pure functions, for cluster
-// version 6 and later.
+// Computes the next cluster map from the present one and from what has happened since. Pure functions.
 #ifndef TROUPE_KVSTORE_PLACEMENT_RECONCILE_H_
 #define TROUPE_KVSTORE_PLACEMENT_RECONCILE_H_
 
@@ -35,7 +34,7 @@ struct ClusterSettings {
   bool auto_split = false;
 };
 
-// The cluster's version is the format of the founder's directory.
+// The cluster's version is the format of the founder's directory, but at least kOldestServingVersion.
 ClusterMap FoundingMap(const ClusterSettings& settings, const NodeProfile& founder);
 
 // Numbers the nodes that are new, and updates the settings and addresses of the others. A node whose binary is too

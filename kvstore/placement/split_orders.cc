@@ -23,7 +23,6 @@ std::vector<SpaceShortage> SplitShortages(const ClusterMap& map, const NodeCondi
 
 void AdvanceSplitOrder(ClusterMap& map, const NodeConditions& conditions, uint32_t reported_attempt) {
   using Phase = ClusterMap::SplitPhase;
-  if (map.version < kSplitWithdrawalVersion) return;
   // This also repairs a map that a recovery has taken from before a withdrawal.
   if (reported_attempt > map.split_attempt) {
     map.split_attempt = reported_attempt;

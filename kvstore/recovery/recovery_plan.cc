@@ -466,7 +466,7 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
   plan.set_new_cluster_id(SuccessorId(reports.front().cluster_id(), options.nonce));
   for (const std::string& address : AddressesOfSurvivors(reports)) plan.add_peers(address);
   for (const ClusterMap::Node& node : old.nodes) {
-    if (map->Find(node.id) == nullptr && !old.IsRemoved(node)) plan.add_fenced_nodes(node.name);
+    if (map->Find(node.id) == nullptr && !node.removed()) plan.add_fenced_nodes(node.name);
   }
 
   // The plan carries its inputs, so that CheckPlan can compute it again.

@@ -39,7 +39,7 @@ ClusterMap OldMap() {
     map.nodes.push_back({.number = node, .id = IdOf(node), .name = absl::StrCat("n", node)});
   }
   const std::vector<raft::ReplicaId> voters = {On(1), On(2), On(3)};
-  for (const ShardId shard : {ShardId{0}, ShardId{1}, kMapShard}) map.groups[shard] = LegacyGroup(shard, voters);
+  for (const ShardId shard : {ShardId{0}, ShardId{1}, kMapShard}) map.groups[shard] = UnmovedGroup(shard, voters);
   return map;
 }
 
@@ -194,7 +194,7 @@ TEST(RecoveryPlanTest, TheVersionIsThatOfTheNewestDirectoryIfTheMapIsMissingOrBe
   for (const ClusterMap& saved : {ClusterMap(), OldMap()}) {
     std::vector<RecoveryReport> reports = {NodeWith(2, {{0}}, saved), NodeWith(3, {{1}}, saved)};
     reports[0].set_format(kCoordinationVersion);
-    reports[1].set_format(kSystemRowsVersion);
+    reports[1].set_format(kCoordinationVersion - 1);
     EXPECT_EQ(MapOf(PlanFor(reports)).version, kCoordinationVersion);
     reports[1].set_format(kNewestClusterVersion + 1);
     EXPECT_THAT(ErrorFor(reports), HasSubstr("use its release"));
@@ -361,7 +361,7 @@ TEST_F(LostLogTest, AStateThatMayHaveBeenDroppedIsNotUsed) {
   EXPECT_EQ(OutcomeWith({.writes = {RowOf(0)}}), Plan::OUTCOME_STATE_ONLY) << "a partial fetch replaces nothing";
   ClusterMap moved = OldMap();
   ++moved.epoch;
-  moved.groups[0] = LegacyGroup(0, leaving.target.voters);
+  moved.groups[0] = UnmovedGroup(0, leaving.target.voters);
   EXPECT_EQ(PlanFor({Report(), NodeWith(5, {}, moved)}).shards(0).outcome(), Plan::OUTCOME_LOST);
 }
 

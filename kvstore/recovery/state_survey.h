@@ -7,8 +7,8 @@
 //   - A resumed transfer deletes the point with the first rows that it replaces.
 //   - Dropping a state deletes the point durably before it deletes any table.
 //
-// Releases up to 0.5 lack the last two rules. So a state is also refused if it has rows from after its point, or if it
-// may have been about to be dropped (state_matching.h).
+// Stores that releases up to 0.5 have written lack the last two rules. So a state is also refused if it has rows from
+// after its point, or if it may have been about to be dropped (state_matching.h).
 #ifndef TROUPE_KVSTORE_RECOVERY_STATE_SURVEY_H_
 #define TROUPE_KVSTORE_RECOVERY_STATE_SURVEY_H_
 

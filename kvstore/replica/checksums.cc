@@ -12,7 +12,7 @@ constexpr size_t kMaxWaitingPerMark = 16;
 constexpr size_t kHashedBytesAtOnce = 1 << 20;
 
 // Each system row changes the hash of its key's bucket, but not the counts, which are shown to users. Without such rows
-// the hashes are those of earlier releases.
+// the hashes are those that stored logs and backups have.
 void AddRow(const KeyRecord& row, ContentHash& bucket) {
   if (row.kind == SystemKind::kNone) {
     return bucket.Add(row.key, row.record.value, row.record.version, row.record.expires != 0);

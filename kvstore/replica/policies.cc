@@ -96,8 +96,8 @@ raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement
     return member.fit || (reason == TransferReason::kDrained && leader_is_unfit);
   };
   const auto drawbacks = [&](const MemberStatus& member) {
-    return std::tuple(!member.fit, desired.IsDrained(member.id), !desired.Wants(member.id), member.shortens_ttls,
-                      member.lags, member.id != desired.leader);
+    return std::tuple(!member.fit, desired.IsDrained(member.id), !desired.Wants(member.id), member.lags,
+                      member.id != desired.leader);
   };
   const MemberStatus* best = nullptr;
   for (const MemberStatus& member : group.members) {

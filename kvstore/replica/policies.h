@@ -17,10 +17,9 @@ struct MemberStatus {
   raft::ReplicaId id;
   bool voter = true;  // otherwise a learner
   bool responsive = true;
-  bool caught_up = true;       // it is responsive, and lacks only a few entries or very recent ones
-  bool fit = true;             // its node should lead shards (Beats::DiskNews::fit)
-  bool shortens_ttls = false;  // it runs release 0.2, and would move the shard's clock forward if it led
-  bool lags = false;           // it lacks more than a few entries, however recent
+  bool caught_up = true;  // it is responsive, and lacks only a few entries or very recent ones
+  bool fit = true;        // its node should lead shards (Beats::DiskNews::fit)
+  bool lags = false;      // it lacks more than a few entries, however recent
   bool needs_snapshot = false;
   bool waits_for_space = false;  // its node has reported that the snapshot does not fit
 };

@@ -146,7 +146,6 @@ void Replica::Handle(RaftTick, Context& context) {
   p.splitter.Tick(*p.raft, now);
   if (p.leads() && p.trimmer.Tick(*p.raft, p.state.applied().history, now)) p.Wake();
   if (p.leads() && p.cleaner.Tick(*p.raft, p.state.applied(), now)) p.Wake();
-  p.expiry.SkipClockLagIfHarmless(*p.raft, now);
   p.transfer.Tick(*p.raft, p.desired(), now);
   p.expiry.Tick(*p.raft, context, [this, context](const absl::Status& proposed) mutable {
     if (!proposed.ok()) return FailWith(proposed, context);
@@ -174,9 +173,8 @@ void Replica::Handle(RaftMessages messages, Context& context) {
       return host_.disk.exit(LogDamaged(complete));
     }
     if (message.kind == raft::MessageKind::kHeartbeat) p.heartbeat_term = std::max(p.heartbeat_term, message.term);
-    p.peers.OnMessage(message.from, messages.legacy_clock);
+    p.peers.OnMessage(message.from);
     p.freshness.OnMessage(*p.raft, message, messages.clock, now);
-    if (p.transfer.IsBetterCandidate(*p.raft, message, now)) continue;
     // Backpressure: Raft treats the append as lost, and the leader sees that this replica is behind.
     if (!message.entries.empty() && p.state.backlogged()) continue;
     if (!p.gate.Admits(*p.raft, message, now)) continue;

@@ -339,6 +339,8 @@ bool ShardStateMachine::HasAnswered(const RequestId& id) const {
 
 void ShardStateMachine::FinishChange(AnsweredRequests::Entry last, StateChange& change) {
   for (const KeyWrite& write : change.writes) may_have_ttls_ |= IsTtl(write.expires);
+  // A state that has never had a key needs no conversion.
+  if (applied_.revision == 0 && !host_.disk.states.IsOrdered(state_)) change.layout = RowLayout::Ordered();
   change.applied->forgotten = answered_.forgotten();
   answered_.Save(last, change);
 }

@@ -93,7 +93,6 @@ class ShardStateMachine {
   bool defers() const { return defer_ticks_left_.has_value(); }
   // Whether a request with this ID would only get its stored outcomes, or an error.
   bool HasAnswered(const RequestId& id) const;
-  bool remembers_requests() const { return answered_.clients() > 0; }
   // Whether so much is committed and not applied that no more entries should be accepted.
   bool backlogged() const { return backlog_bytes_ > host_.max_unapplied_bytes; }
 
@@ -127,7 +126,7 @@ class ShardStateMachine {
   void ApplyOperations(const LogCommand& command);
   // Whether the values that the request writes again are loaded. If not, it arranges their reads.
   bool LoadRewrittenValues(const WriteKeys& request);
-  // Ends the change before the next request. Only an entry of an older release rewrites enough for that.
+  // Ends the change before the next request. Only a stored entry of release 0.3 rewrites enough for that.
   void CutPart();
   void FinishChange(AnsweredRequests::Entry last, StateChange& change);
   // These return nothing if more must be read first. They are then called again, with the same request.

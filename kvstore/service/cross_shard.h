@@ -1,4 +1,4 @@
-// What the services need from kvstore/txn: the calls that are atomic across shards. All need cluster version 11.
+// What the services need from kvstore/txn: the calls that are atomic across shards.
 #ifndef TROUPE_KVSTORE_SERVICE_CROSS_SHARD_H_
 #define TROUPE_KVSTORE_SERVICE_CROSS_SHARD_H_
 

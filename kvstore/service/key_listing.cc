@@ -47,12 +47,11 @@ std::vector<ShardId> ShardsFrom(uint32_t first, const ShardMap& map) {
   return shards;
 }
 
-KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void> place)
+KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void> charge)
     : router_(router),
       request_(std::move(request)),
-      place_(std::move(place)),
-      only_views_(!request_.pinned_views.empty() ||
-                  (request_.holds_views && router.routes().shared_map()->version >= kListingViewsVersion)),
+      charge_(std::move(charge)),
+      only_views_(!request_.pinned_views.empty() || request_.holds_views),
       own_node_(router.routes().OwnNumber()) {}
 
 void KeyListing::Next(Instant deadline, Reply<Page> reply) {
@@ -88,7 +87,7 @@ Future<Page> KeyListing::FirstPage(const ShardMap& map) {
   BeginPage(std::move(reply));
   // A single leader is asked directly, which saves the turn of its node's store.
   const bool has_one_leader = slot.has_value() && !HasLocalFollower(shards.ShardOfSlot(*slot));
-  if (request_.holds_views || has_one_leader || router_.routes().shared_map()->version < kOrderedKeysVersion) {
+  if (request_.holds_views || has_one_leader) {
     Advance();
   } else {
     AskNodes(WantedShards(), ReadFrom::kLocalReplicas);

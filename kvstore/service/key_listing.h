@@ -80,7 +80,7 @@ std::vector<ShardId> ShardsFrom(uint32_t first, const ShardMap& map);
 class KeyListing : public std::enable_shared_from_this<KeyListing> {
  public:
   // `place` is given back when the listing ends: when nobody holds it and the last shard has answered.
-  KeyListing(Router& router, PageRequest request, std::shared_ptr<void> place);
+  KeyListing(Router& router, PageRequest request, std::shared_ptr<void> charge);
 
   // Gives the next page. Must not be called before the last one has come.
   void Next(Instant deadline, Reply<Page> reply);
@@ -119,8 +119,8 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
 
   Router& router_;
   const PageRequest request_;
-  const std::shared_ptr<void> place_;
-  // Whether nothing is read outside the views. Release 0.4 holds none just for large values, and never drops one early.
+  const std::shared_ptr<void> charge_;
+  // Whether nothing is read outside the views.
   const bool only_views_;
   const uint32_t own_node_;  // its number in the cluster map; 0 if it has none yet
   Instant started_;

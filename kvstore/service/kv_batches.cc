@@ -223,10 +223,8 @@ void KvService::BatchGet(const kv::v1::BatchGetRequest& request, Duration timeou
     if (request.consistency().kind_case() != kv::v1::Consistency::KIND_NOT_SET) {
       return done(absl::InvalidArgumentError("an atomic read is linearizable; leave out its consistency"));
     }
-    const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("an atomic read");
-    if (!calls.ok()) return done(calls.status());
     return AdmitBatch(router_, request, keys, *consistency, timeout, std::move(done),
-                      std::bind_front(&ReadAtomically, std::ref(**calls)));
+                      std::bind_front(&ReadAtomically, std::ref(txn_writer_.cross_shard())));
   }
   AdmitBatch(router_, request, keys, *consistency, timeout, std::move(done),
              std::bind_front(&ReadSeparately, std::ref(router_), *consistency));
@@ -272,7 +270,7 @@ void KvService::Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanC
     end(status);
   };
   if (absl::Status valid = CheckPrefix(request.prefix()); !valid.ok()) return caller.end(valid);
-  const absl::StatusOr<ScanRange> range = ScanRangeOf(request.range(), router_);
+  const absl::StatusOr<ScanRange> range = ScanRangeOf(request.range());
   if (!range.ok()) return caller.end(range.status());
   PageRequest page{.prefix = request.prefix(),
                    .after = request.after().empty() ? std::nullopt : std::optional(request.after()),
@@ -289,9 +287,7 @@ void KvService::Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanC
     scanning->Begin(std::move(page), snapshot);
   };
   if (!request.snapshot()) return begin(ClusterSnapshot());
-  const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("a snapshot");
-  calls.ok() ? (*calls)->OpenSnapshot(std::min(timeout, message_timeout)).Then(std::move(begin))
-             : begin(calls.status());
+  txn_writer_.cross_shard().OpenSnapshot(std::min(timeout, message_timeout)).Then(std::move(begin));
 }
 
 void KvService::GetLimits(const kv::v1::GetLimitsRequest&, Duration, Done<kv::v1::GetLimitsResponse> done) {

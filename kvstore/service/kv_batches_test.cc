@@ -72,12 +72,7 @@ TEST_F(KvBatchesTest, AWriteThatIsSentAgainIsDoneOnce) {
   EXPECT_EQ(Get("sum")->value(), "3");
 }
 
-TEST_F(KvBatchesTest, WritesThatGoTogetherNeedOneSlotBeforeVersion11AndAllOfTheirConditions) {
-  SetClusterVersion(kActorsVersion);
-  const absl::Status apart = Write({{"a", "1"}, {"b", "2"}}, /*not_atomic=*/false).status();
-  EXPECT_TRUE(absl::IsFailedPrecondition(apart));
-  EXPECT_THAT(std::string(apart.message()), HasSubstr("no common {tag} needs cluster version 11"));
-  EXPECT_TRUE(absl::IsNotFound(Get("a").status()));
+TEST_F(KvBatchesTest, WritesThatGoTogetherNeedAllOfTheirConditions) {
   ASSERT_TRUE(Write({{"{t}a", "1"}, {"{t}b", "2"}}, /*not_atomic=*/false).ok());
   kv::v1::BatchWriteRequest request;
   request.add_writes()->set_key("{t}a");

@@ -30,10 +30,9 @@ absl::Status WithLocation(const absl::Status& status, const Router& router, cons
   return absl::DeadlineExceededError(absl::StrCat(router.WhereIs(key), ": ", status.message()));
 }
 
-absl::Status CheckInitialTtl(const kv::v1::IncrementRequest& request, const Router& router) {
+absl::Status CheckInitialTtl(const kv::v1::IncrementRequest& request) {
   if (request.ttl_ms() == 0) return absl::OkStatus();
-  if (absl::Status valid = ValidateWrite(request.key(), {}, request.ttl_ms(), Condition()); !valid.ok()) return valid;
-  return router.CheckClusterVersion(kScaleOutVersion, "an increment with a TTL");
+  return ValidateWrite(request.key(), {}, request.ttl_ms(), Condition());
 }
 
 absl::StatusOr<kv::v1::GetResponse> GetResponseOf(const std::string& key, KeyReading& reading) {
@@ -236,7 +235,7 @@ void KvService::Delete(const kv::v1::DeleteRequest& request, Duration timeout, D
 void KvService::Increment(const kv::v1::IncrementRequest& request, Duration timeout,
                           Done<kv::v1::IncrementResponse> done) {
   done = Counted(Operation::kIncrement, std::move(done));
-  if (absl::Status valid = CheckInitialTtl(request, router_); !valid.ok()) return done(valid);
+  if (absl::Status valid = CheckInitialTtl(request); !valid.ok()) return done(valid);
   WriteKey write{.key = request.key(), .value = std::nullopt, .add = request.by(), .initial_ttl_ms = request.ttl_ms()};
   WriteOne(std::move(write), IdIn(request), timeout,
            [by = request.by(), done = std::move(done)](OneOutcome outcome) mutable {
@@ -283,7 +282,7 @@ void KvService::DeleteRange(const kv::v1::DeleteRangeRequest& request, Duration 
 void KvService::List(const kv::v1::ListRequest& request, Duration timeout, Done<kv::v1::ListResponse> done) {
   done = Counted(Operation::kList, std::move(done));
   if (absl::Status valid = CheckPrefix(request.prefix()); !valid.ok()) return done(valid);
-  const absl::StatusOr<ScanRange> range = ScanRangeOf(request.range(), router_);
+  const absl::StatusOr<ScanRange> range = ScanRangeOf(request.range());
   if (!range.ok()) return done(range.status());
   PageRequest page{
       .prefix = request.prefix(), .after = std::nullopt, .keys_only = request.keys_only(), .range = *range};

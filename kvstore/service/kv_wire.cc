@@ -28,17 +28,12 @@ absl::Status CheckPrefix(const std::string& prefix) {
       absl::StrCat("the prefix has ", prefix.size(), " bytes; at most ", kMaxKeyBytes, " are allowed"));
 }
 
-absl::StatusOr<ScanRange> ScanRangeOf(const kv::v1::KeyRange& range, const Router& router) {
+absl::StatusOr<ScanRange> ScanRangeOf(const kv::v1::KeyRange& range) {
   ScanRange scan{range.from_key(), range.to_key(), range.reverse()};
-  if (scan == ScanRange()) return scan;
   if (const size_t bytes = std::max(scan.from.size(), scan.to.size()); bytes > kMaxKeyBytes) {
     return absl::InvalidArgumentError(
         absl::StrCat("a bound of the range has ", bytes, " bytes; at most ", kMaxKeyBytes, " are allowed"));
   }
-  // A leader of an earlier release would ignore it.
-  if (absl::Status supported = router.CheckClusterVersion(kTransactionsVersion, "a range or reverse scan");
-      !supported.ok())
-    return supported;
   return scan;
 }
 
@@ -117,7 +112,7 @@ absl::Status NotWritten(const WriteKey& write, const WriteOutcome& outcome) {
                                                   : std::string("there is no such key"));
   }
   kv::v1::KeyState state = KeyStateOf(outcome.before, outcome.before_bytes, outcome.shard, outcome.revision);
-  // A leader of release 0.3 or older returns the whole value for return_previous.
+  // An answer that release 0.3 has stored may have the whole value.
   if (outcome.before_bytes > kMaxValueBytesInDetails) state.clear_value();
   return WithKeyState(absl::FailedPreconditionError(why), state);
 }

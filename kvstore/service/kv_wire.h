@@ -18,7 +18,7 @@ class Router;
 
 absl::Status CheckPrefix(const std::string& prefix);
 // Checks the bounds' sizes, and that the cluster can scan the range.
-absl::StatusOr<ScanRange> ScanRangeOf(const kv::v1::KeyRange& range, const Router& router);
+absl::StatusOr<ScanRange> ScanRangeOf(const kv::v1::KeyRange& range);
 absl::StatusOr<Condition> ConditionOf(const kv::v1::Condition& condition);
 
 // The result is good for `map` and all later ones.

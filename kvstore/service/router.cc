@@ -515,11 +515,6 @@ Future<ListenerAnswer> Router::CallListener(ListenerCall call, Duration timeout)
   return AskByKey(std::move(call), map(), timeout, AtSplit::kReplan);
 }
 
-absl::Status Router::CheckClusterVersion(uint32_t needed, const std::string& what) const {
-  const std::shared_ptr<const ClusterMap> known = routes_.shared_map();
-  return known->epoch == 0 ? ShardsUnknown() : RequireVersion(known->version, needed, what);
-}
-
 Future<ScanResult> Router::Scan(ShardId shard, ScanShard scan, Duration timeout) {
   if (!routes_.knows_shards()) return ResolvedFuture<ScanResult>(ShardsUnknown());
   if (!scan.freshness.linearizable()) return AskAnyCopy(shard, std::move(scan), timeout);

@@ -99,8 +99,6 @@ class Router {
 
   // Names the shard of a key and its node, for people: "shard/17 on n1". Without a leader, says what is known of that.
   std::string WhereIs(const std::string& key) const { return routes_.Describe(map().ShardOf(key)); }
-  // Whether `what` may be used. kFailedPrecondition says how to upgrade; kUnavailable, that no map has arrived yet.
-  absl::Status CheckClusterVersion(uint32_t needed, const std::string& what) const;
   const StoreBudget& budget() const { return budget_; }
   LimitScale ScaleOf(ShardId shard) const { return LimitScale::Of(map().RangeOf(shard), budget_.shard_queue_bytes); }
   const ReadMemory& read_memory() const { return read_memory_; }

@@ -108,15 +108,13 @@ Future<KeyReadings> Router::ReadEach(std::vector<ReadKey> reads, Duration timeou
 
 Future<KeyReadings> Router::ReadEachOnce(const std::vector<ReadKey>& reads, const ShardMap& shards, Duration timeout) {
   using Answer = absl::StatusOr<KeyReadings>;
-  // Older nodes take one key in each message.
-  const bool batches = routes_.shared_map()->version >= kBatchReadVersion;
-  std::map<size_t, std::vector<size_t>> groups;
-  for (size_t i = 0; i < reads.size(); ++i) groups[batches ? shards.ShardOf(reads[i].key) : i].push_back(i);
+  std::map<ShardId, std::vector<size_t>> groups;
+  for (size_t i = 0; i < reads.size(); ++i) groups[shards.ShardOf(reads[i].key)].push_back(i);
   // Each message has its own deadline, so the whole needs none.
   auto [all, reply] = MakeFuture<KeyReadings>();
   const auto joined = std::make_shared<FanIn<Answer>>(
       KeyReadings{std::vector<KeyReading>(reads.size()), /*simultaneous=*/groups.size() == 1}, std::move(reply));
-  for (const auto& [group, positions] : groups) {
+  for (const auto& [shard, positions] : groups) {
     auto take = [mine = joined, positions = positions](Answer part) mutable {
       if (part.ok() && part->readings.size() != positions.size())
         part = absl::UnknownError("the shard's answer lacks keys");
@@ -128,16 +126,10 @@ Future<KeyReadings> Router::ReadEachOnce(const std::vector<ReadKey>& reads, cons
       });
     };
     const ReadKey& first = reads[positions.front()];
-    if (!batches) {
-      Read(first, timeout).Then([take = std::move(take)](absl::StatusOr<KeyReading> one) mutable {
-        one.ok() ? take(KeyReadings{{*std::move(one)}}) : take(one.status());
-      });
-      continue;
-    }
     ReadKeyBatch batch{.freshness = first.freshness, .traceparent = first.traceparent};
     batch.reads.reserve(positions.size());
     for (const size_t i : positions) batch.reads.push_back({reads[i].key, reads[i].max_value_bytes, {}, reads[i].kind});
-    ReadBatch(static_cast<ShardId>(group), std::move(batch), timeout).Then(std::move(take));
+    ReadBatch(shard, std::move(batch), timeout).Then(std::move(take));
   }
   return std::move(all);
 }

@@ -23,8 +23,7 @@ struct SystemWrite {
   Condition condition = {};
 };
 
-// Thread-safe, and never blocks. Reads are linearizable. The errors are those of Router. Below kSystemRowsVersion there
-// are no rows, and writes fail with kFailedPrecondition. The same holds for actors' rows below kActorsVersion.
+// Thread-safe, and never blocks. Reads are linearizable. The errors are those of Router.
 class SystemRows {
  public:
   // The router must outlive the futures. This object need not.

@@ -43,8 +43,8 @@ class LoneStoreFixture : public ::testing::Test {
     store_ = system_->Spawn<Store>(SpawnOptions{}, around);
   }
 
-  void SetClusterVersion(uint32_t version) {
-    ClusterMap map{.epoch = 1, .nodes = {{.number = kFounder, .name = "n1"}}, .version = version};
+  void GiveRoutesAMap() {
+    ClusterMap map{.epoch = 1, .nodes = {{.number = kFounder, .name = "n1"}}};
     for (ShardId shard = 0; shard < map_.size(); ++shard) map.groups[shard] = {};
     map.groups[kMapShard] = {};
     routes_.SetMap(std::move(map));

@@ -16,7 +16,7 @@ using testing::HasSubstr;
 
 class TxnTest : public KvServiceTest {
  protected:
-  TxnTest() { SetClusterVersion(kCoordinationVersion); }
+  TxnTest() { GiveRoutesAMap(); }
 
   static kv::v1::TxnRequest Parse(const std::string& text) {
     kv::v1::TxnRequest request;
@@ -130,14 +130,6 @@ TEST_F(TxnTest, RejectsMalformedRequests) {
       Txn("compare { key: 'a' version: 0 } failure { delete { key: '{b}' prefix: true } }").status();
   EXPECT_EQ(spans.code(), StatusCode::kInvalidArgument);
   EXPECT_THAT(std::string(spans.message()), HasSubstr("same {tag}"));
-}
-
-TEST_F(TxnTest, WaitsForTheClusterVersion) {
-  const absl::Status spans = Txn("compare { key: 'a' version: 0 } failure { get { key: 'b' } }").status();
-  EXPECT_EQ(spans.code(), StatusCode::kFailedPrecondition);
-  EXPECT_THAT(std::string(spans.message()), HasSubstr("no common {tag} needs cluster version 11"));
-  SetClusterVersion(kSystemRowsVersion);
-  EXPECT_THAT(std::string(Txn("success { get { key: 'a' } }").status().message()), HasSubstr("upgrade finalize"));
 }
 
 TEST_F(TxnTest, CommitsLocallyOnTheLeader) {

@@ -76,24 +76,12 @@ bool HasOneTag(const WriteKeys& request) {
   return std::ranges::all_of(request.writes, [tag](const WriteKey& write) { return TagOf(write.key) == tag; });
 }
 
-absl::StatusOr<CrossShardCalls*> TxnWriter::CrossShard(const std::string& what) const {
-  if (absl::Status supported = router_.CheckClusterVersion(kTransactionsVersion, what); !supported.ok())
-    return supported;
-  CHECK(cross_shard_ != nullptr);
-  return cross_shard_;
-}
-
 void TxnWriter::Write(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done) {
   const std::vector<uint64_t> leases = LeasesOf(request);
   if (leases.size() > kMaxLeasesPerTxn) {
     return done(absl::InvalidArgumentError(absl::StrCat("a transaction names at most ", kMaxLeasesPerTxn, " leases")));
   }
   const bool one_tag = HasOneTag(request);
-  // Going by shards instead would let some pairs of unrelated keys pass before the upgrade.
-  absl::Status supported = one_tag
-                               ? router_.CheckClusterVersion(kCoordinationVersion, leases.empty() ? "Txn" : "a lease")
-                               : CrossShard("a transaction or atomic batch whose keys have no common {tag}").status();
-  if (!supported.ok()) return done(std::move(supported));
   auto finish = [leases, done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
     absl::Status status = outcomes.ok() ? StatusOfRefusal(outcomes->front().refusal, leases) : outcomes.status();
     status.ok() ? done(std::move(outcomes)) : done(std::move(status));
@@ -149,11 +137,6 @@ Future<std::vector<WriteOutcome>> TxnWriter::Commit(WriteKeys request, const Sha
   }
   // A shard stores its part in one row, which must fit into a frame together with a piece of a snapshot.
   if (request.all_or_none && PayloadBytesOf(request) > kMaxPageBytes) {
-    if (router_.routes().shared_map()->version < kSplitVersion) {
-      return ResolvedFuture<std::vector<WriteOutcome>>(absl::InvalidArgumentError(
-          absl::StrCat("the batch has ", PayloadBytesOf(request), " bytes including its conditions; at most ",
-                       kMaxPageBytes, " are allowed across shards: compare versions instead of values")));
-    }
     HashComparedValues(request);
   }
   return cross_shard_->Commit(std::move(request), map, timeout);

@@ -29,10 +29,9 @@ class TxnWriter {
   // Must be called before any write names a lease.
   void UseLeases(LeaseGuards& guards) { guards_ = &guards; }
   LeaseGuards& lease_guards() const { return *guards_; }
-  // Must be called before the cluster version is 11.
+  // Must be called before any request.
   void UseCrossShardCalls(CrossShardCalls& calls) { cross_shard_ = &calls; }
-  // kFailedPrecondition says that `what` needs an upgrade.
-  absl::StatusOr<CrossShardCalls*> CrossShard(const std::string& what) const;
+  CrossShardCalls& cross_shard() const { return *cross_shard_; }
 
   // Adds a guard for each lease and shard that the writes name. There is an outcome for each write, and a refusal is an
   // error.

@@ -83,11 +83,11 @@ struct AppliedPoint {
   raft::LogIndex forgotten;
   ShardTarget target = {};  // the newest in the log; its epoch is 0 if there was none
   HistoryExtent history = {};
-  bool has_stamped_rows = false;  // whether any row was ever written with WriteKey::stamped
+  bool has_stamped_rows = false;  // whether any row was ever written with WriteKey::stamped; release 0.7 reads it
   // Whether the limits of history, intents and deduplication follow the shard's width. Set by command format 9.
   bool scaled_limits = false;
-  // So many requests of the entry after `point` are applied too. Only releases up to 0.3 propose entries that are too
-  // costly to apply at once.
+  // So many requests of the entry after `point` are applied too. Only stored logs of release 0.3 have entries that are
+  // too costly to apply at once.
   uint64_t partial_requests = 0;
   // The Seal entry, once the shard has split. From then on only `point` changes.
   std::optional<raft::LogPoint> sealed = std::nullopt;

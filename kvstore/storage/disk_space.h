@@ -12,7 +12,7 @@ enum class DiskRoom : uint8_t {
   kEnough,
   kLow,   // less than the reserve is left: only what needs no more room is written
   kNone,  // the reserve is nearly used up, too: nothing is written
-  kLost,  // what is written would be missing at the next start. Releases up to 0.5 take this for kNone.
+  kLost,  // what is written would be missing at the next start.
 };
 
 // What a node leaves free, for removals and for RocksDB, which needs room to make room.

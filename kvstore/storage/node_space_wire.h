@@ -11,7 +11,7 @@ namespace troupe {
 
 // Rounds the sizes of replicas up to whole KiB. The result is never empty.
 std::string EncodeNodeSpace(const NodeSpace& space);
-// Null for a malformed report, and for the empty string that older releases send.
+// Null for a malformed report, and for the empty string.
 std::shared_ptr<const NodeSpace> DecodeNodeSpace(const std::string& bytes);
 
 }  // namespace troupe

@@ -4,7 +4,6 @@
 
 #include <vector>
 
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/storage/layout_conversion.h"
 
@@ -16,10 +15,6 @@ constexpr Duration kPauseBetweenPasses = absl::Seconds(1);
 constexpr Duration kStepTimeout = absl::Seconds(30);
 
 }  // namespace
-
-void LayoutConverter::Handle(VersionReached reached, Context& context) {
-  if (reached.version >= kOrderedKeysVersion && !std::exchange(running_, true)) Handle(ConvertNext{}, context);
-}
 
 void LayoutConverter::Handle(ConvertNext, Context& context) {
   // Moved rows take space twice until they are compacted.
@@ -42,7 +37,7 @@ void LayoutConverter::OnStep(const absl::StatusOr<ConversionProgress>& progress,
   keys_ += moved;
   // A replica that cannot take a step now is tried again in the next pass. It reports damage by itself.
   if (!progress.ok() || progress->complete) {
-    // Even a new cluster converts its map, which holds none of the user's data.
+    // The map holds none of the user's data.
     LOG_IF(INFO, progress.ok() && keys_ > 0 && queue_.front() != kMapShard)
         << "converted " << ShardName(queue_.front()) << " to the ordered row layout; " << queue_.size() - 1
         << " replicas follow";

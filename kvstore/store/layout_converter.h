@@ -1,6 +1,6 @@
-// Converts this node's replicas to the ordered layout (storage/layout_conversion.h) from cluster version 9 on: one at a
-// time, with pauses that leave the disk to the clients. It keeps looking, because a new replica begins in the old
-// layout, and a snapshot may come from a node that is not done yet.
+// Converts the replicas that directories below format 9 have stored to the ordered layout
+// (storage/layout_conversion.h): one at a time, with pauses that leave the disk to the clients. It keeps looking,
+// because a snapshot may come from a node that is not done yet.
 #ifndef TROUPE_KVSTORE_STORE_LAYOUT_CONVERTER_H_
 #define TROUPE_KVSTORE_STORE_LAYOUT_CONVERTER_H_
 
@@ -18,10 +18,6 @@
 
 namespace troupe {
 
-// The version of this node's newest cluster map. The data directory has that format already.
-struct VersionReached {
-  uint32_t version = 0;
-};
 struct ConvertNext {};
 
 class LayoutConverter : public Actor<LayoutConverter> {
@@ -29,7 +25,7 @@ class LayoutConverter : public Actor<LayoutConverter> {
   LayoutConverter(std::string node, Disk disk, std::shared_ptr<Beats> beats)
       : node_(std::move(node)), disk_(disk), beats_(std::move(beats)) {}
 
-  void Handle(VersionReached reached, Context& context);
+  void Started(Context& context) { context.After(absl::ZeroDuration(), ConvertNext{}); }
   void Handle(ConvertNext, Context& context);
 
  private:
@@ -38,7 +34,6 @@ class LayoutConverter : public Actor<LayoutConverter> {
   const std::string node_;
   const Disk disk_;
   const std::shared_ptr<Beats> beats_;
-  bool running_ = false;
   std::deque<ShardId> queue_;  // the first is being converted
   size_t keys_ = 0;            // moved in the first
 };

@@ -19,7 +19,7 @@ inline constexpr uint64_t kRevisionGap = uint64_t{1} << 32;
 // a user's key has the row's name, the conditions fail and nothing happens.
 inline WriteKeys RaiseRevisionAbove(uint64_t revision, SlotRange slots, uint32_t cluster_version) {
   const std::string key = TagWithin(slots) + '\0' + "raise-revision";
-  // Watches would report a user's key.
+  // Watches would report a user's key. But a directory that is recovered at a lower version has no system rows yet.
   const SystemKind kind = cluster_version >= kCoordinationVersion ? SystemKind::kLease : SystemKind::kNone;
   const WriteKey restore{
       .key = key, .value = "", .condition = Condition::IfAbsent(), .restored_version = revision, .kind = kind};

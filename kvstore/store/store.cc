@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
@@ -43,7 +42,6 @@ SpawnOptions ShardOptions(LimitScale scale) {
 // An application node that has left stays in the map for a while, and every heartbeat would report it as unheard.
 ClusterMap PresentNodesOf(const ClusterMap& map, const Cluster& cluster) {
   ClusterMap present;
-  present.version = map.version;
   for (const ClusterMap::Node& node : map.nodes) {
     if (!node.storage && node.state != ClusterMap::NodeState::kRemoved) {
       const std::optional<Directory::Holder> holder = cluster.Find(NodeName(node.number));
@@ -97,14 +95,26 @@ void Store::Started(Context& context) {
     around_.beats->SetDisk({.room = volumes->room});
     around_.beats->SetSpace(around_.disk.space->Report());
   }
-  for (const auto& [shard, copy] : around_.disk.logs.Copies()) Spawn(shard, copy.replica, context);
-  if (!replicas_.empty()) around_.routes.ConfirmShards();
+  StartReplicasOnDisk(context);
   context.After(kTick, RaftTick{});
-  started_ = last_told_ = context.Now();
+  last_told_ = context.Now();
   beat_sender_ = context.Spawn<BeatSender>(SpawnOptions{.dispatch = Dispatch::Pinned("beats")}, &around_.cluster,
                                            &around_.transport, around_.beats);
-  converter_ = context.Spawn<LayoutConverter>(around_.cluster.self().name, around_.disk, around_.beats);
   Handle(CarryOutMap{around_.routes.map()}, context);  // after a restart of this actor, no new map need come
+}
+
+void Store::StartReplicasOnDisk(Context& context) {
+  if (!holds_replicas_) return;
+  // This is read first, so that a raise that ends during the loop leaves no replica out.
+  const bool all_may_run = around_.raise->done();
+  for (const auto& [shard, copy] : around_.disk.logs.Copies()) {
+    if (!on_disk_.contains(shard) && around_.raise->MayRun(shard)) Spawn(shard, copy.replica, context);
+  }
+  if (!all_may_run) return;
+  holds_replicas_ = false;
+  started_ = context.Now();
+  if (!replicas_.empty()) around_.routes.ConfirmShards();
+  context.Spawn<LayoutConverter>(around_.cluster.self().name, around_.disk, around_.beats);
 }
 
 void Store::TakeNumber(uint32_t number, Context& context) {
@@ -198,6 +208,13 @@ void Store::Handle(RaftTick, Context& context) {
   const Instant now = context.Now();
   const bool again = now - last_told_ >= kToldAgainAfter;
   around_.cluster.health().workers().OnProgress();
+  StartReplicasOnDisk(context);
+  if (holds_replicas_) {
+    // The rest would take the replicas that are held back for missing, and save the clocks without theirs.
+    TickReplicas(now, /*again=*/false);
+    context.After(kTick, RaftTick{});
+    return TellOfHandOver();
+  }
   if (again && number_ != 0) fitness_.SetMap(PresentNodesOf(wanted_, around_.cluster), number_);
   LookAtLinks(now);
   context.After(TickReplicas(now, again) ? kTick : kTickAtRest, RaftTick{});
@@ -265,6 +282,11 @@ void Store::TellOfHandOver() {
   const bool nobody_there = lost_peers_.size() >= static_cast<size_t>(peers);
   if (ticks_since_hand_over_ < kTicksToHear && !nobody_there) return;
   for (Reply<void>& reply : std::exchange(waiting_for_hand_over_, {})) reply(absl::OkStatus());
+}
+
+void Store::Handle(AwaitStore, Reply<void> reply, Context&) {
+  std::erase_if(waiting_for_leaders_, [](const Reply<void>& earlier) { return !earlier.awaited(); });
+  waiting_for_leaders_.push_back(std::move(reply));
 }
 
 void Store::TellOfLeaders(Instant now) {
@@ -345,7 +367,7 @@ void Store::Handle(RaftFrameIn in, Context& context) {
         (room == DiskRoom::kLost && QuorumHasFiles(wanted_, shard, number_, *around_.beats, context.Now()))) {
       std::erase_if(of_shard.messages, [](const auto& message) { return !message.entries.empty(); });
     }
-    of_shard.place = in.place;
+    of_shard.charge = in.charge;
     if (replica != replicas_.end()) {
       replica->second.Tell(std::move(of_shard));
     } else if (const auto child = early_messages_.find(shard); child != early_messages_.end()) {
@@ -367,8 +389,10 @@ void Store::Handle(PeerLost lost, Context&) {
 }
 
 void Store::Handle(CarryOutMap wanted, Context& context) {
+  // FollowMap would create a second replica in place of one that is held back.
+  StartReplicasOnDisk(context);
+  if (holds_replicas_) return;
   wanted_ = std::move(wanted.map);
-  around_.terms->SetClusterVersion(wanted_.version);
   map_facts_->cluster_version = wanted_.version;
   map_facts_->replicated = IsReplicated(wanted_);
   *paces_catch_up_ = !wanted_.unpaced_catch_up;
@@ -383,7 +407,6 @@ void Store::Handle(CarryOutMap wanted, Context& context) {
   fitness_.SetMap(PresentNodesOf(wanted_, around_.cluster), self->number);
   FollowMap(context);
   for (const auto& [shard, replica] : replicas_) TellWanted(shard);
-  converter_.Tell(VersionReached{wanted_.version});
 }
 
 void Store::FollowMap(Context& context) {
@@ -543,8 +566,8 @@ void RaftInbox::OnFrame(const std::string& peer, Lane lane, std::string frame) {
     waiting_->fetch_sub(bytes);
     return;
   }
-  std::shared_ptr<void> place(nullptr, [waiting = waiting_, bytes](void*) { waiting->fetch_sub(bytes); });
-  store_.Tell(RaftFrameIn{peer, std::move(frame), std::move(place)});
+  std::shared_ptr<void> charge(nullptr, [waiting = waiting_, bytes](void*) { waiting->fetch_sub(bytes); });
+  store_.Tell(RaftFrameIn{peer, std::move(frame), std::move(charge)});
 }
 
 }  // namespace troupe

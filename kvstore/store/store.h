@@ -25,6 +25,7 @@
 #include "kvstore/fitness/fitness_monitor.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/local_plan.h"
+#include "kvstore/placement/version_raise.h"
 #include "kvstore/replica/host/beats.h"
 #include "kvstore/replica/host/read_budget.h"
 #include "kvstore/replica/links/beat_sender.h"
@@ -67,7 +68,7 @@ struct CarryOutMap {
 struct RaftFrameIn {
   std::string peer;
   std::string frame;
-  std::shared_ptr<void> place;  // what the frame takes of the budget for frames that wait
+  std::shared_ptr<void> charge;  // what the frame takes of the budget for frames that wait
 };
 // A connection for Raft messages has broken, or could not be made.
 struct PeerLost {
@@ -98,6 +99,8 @@ struct StoreSurroundings {
   uint64_t copy_rate = 64 << 20;  // the bytes that a split copies in a second
   // Gives StateStats::keyspace_keys, from rows that only a higher module can read. May block.
   std::function<uint64_t(StateStore&, const std::vector<StateId>&)> count_keyspace_keys = nullptr;
+  // Says which of the replicas on disk may run yet.
+  std::shared_ptr<const VersionRaise> raise = std::make_shared<VersionRaise>(/*needed=*/false);
 };
 
 // Supervises the replicas of this node, which it registers in the cluster; gives them their ticks, and the messages of
@@ -114,7 +117,7 @@ class Store : public Actor<Store> {
 
   void Started(Context& context);
 
-  void Handle(AwaitStore, Reply<void> reply, Context&) { waiting_for_leaders_.push_back(std::move(reply)); }
+  void Handle(AwaitStore, Reply<void> reply, Context&);
   void Handle(GetOwnProblems, Reply<std::vector<Problem>> reply, Context&);
   void Handle(HandOver, Reply<void> reply, Context& context);
   void Handle(const GetStorageStats& request, Reply<StateStats> reply, Context& context);
@@ -129,6 +132,7 @@ class Store : public Actor<Store> {
   void Handle(DivideReplica request, Reply<void> reply, Context& context);
 
  private:
+  void StartReplicasOnDisk(Context& context);
   void Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool takes_over = false);
   CatchUpHost CatchUpHostFor(ShardId shard);
   void EraseUnlessInUse(ShardId shard, Context& context);
@@ -163,7 +167,6 @@ class Store : public Actor<Store> {
 
   const StoreSurroundings around_;
   Address<Provisioner> provisioner_;
-  Address<LayoutConverter> converter_;
   Address<BeatSender> beat_sender_;
   StoreHealth health_;
   FitnessMonitor fitness_;
@@ -178,8 +181,9 @@ class Store : public Actor<Store> {
   const std::shared_ptr<std::atomic<bool>> paces_catch_up_ = std::make_shared<std::atomic<bool>>(true);
   const ReadBudget loads_{around_.budget.read_bytes};
   const ReadBudget bulk_loads_{around_.budget.read_bytes};
-  size_t kept_bytes_ = 0;     // the part of `uncut_bytes_` that was there at the last truncation in memory
-  size_t flushed_bytes_ = 0;  // the same, at the last flush
+  size_t kept_bytes_ = 0;       // the part of `uncut_bytes_` that was there at the last truncation in memory
+  size_t flushed_bytes_ = 0;    // the same, at the last flush
+  bool holds_replicas_ = true;  // until all replicas on disk have been started
   bool flushing_ = false;
   bool keeping_clock_ = false;
   bool looking_at_disk_ = false;

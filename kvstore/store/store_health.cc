@@ -157,9 +157,7 @@ bool StoreHealth::LookAtReplicas(const std::vector<ShardId>& shards, const Stall
 }
 
 bool StoreHealth::LookAtRemoteLeaders(size_t working_leaders) {
-  // Before the upgrade is final, a node without replicas may get no heartbeats.
-  const bool none = working_leaders == 0 && routes_.shared_map()->version >= kScaleOutVersion;
-  looks_without_leaders_ = none ? std::min(looks_without_leaders_ + 1, kPatientLooks) : 0;
+  looks_without_leaders_ = working_leaders == 0 ? std::min(looks_without_leaders_ + 1, kPatientLooks) : 0;
   return looks_without_leaders_ < kPatientLooks && routes_.ReachesCopies();
 }
 

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
-#include "kvstore/txn/legacy_locking.h"
 
 namespace troupe::txn {
 namespace {
@@ -41,8 +40,7 @@ Task<LockRound> Locker::Lock(LockRequest& request) {
     if (!back.ok()) co_return AsDefinite(*silent, back);
   }
   if (executor.Now() >= request.call.deadline) co_return absl::DeadlineExceededError("the time was up");
-  if (router_.routes().shared_map()->version >= kLockByAgeVersion) co_return co_await LockByAge(request);
-  co_return co_await LockWithoutAge(router_, request, NewAttempt(request));
+  co_return co_await LockByAge(request);
 }
 
 TxnAttempt Locker::NewAttempt(const LockRequest& request) {

@@ -105,9 +105,7 @@ WatchService::~WatchService() { inbox_->Close(); }
 void WatchService::Start() { cluster_.system().Spawn<WatchDriver>(SpawnOptions{}, &router_, inbox_, limits_); }
 
 WatchHandle WatchService::Watch(const kv::v1::WatchRequest& request, WatchCaller caller) {
-  const absl::Status available = router_.CheckClusterVersion(kCoordinationVersion, "a watch");
-  absl::StatusOr<WatchSpec> spec =
-      available.ok() ? ParseWatchRequest(request, cluster_.self().cluster_id, router_.map()) : available;
+  absl::StatusOr<WatchSpec> spec = ParseWatchRequest(request, cluster_.self().cluster_id, router_.map());
   if (!spec.ok()) {
     if (absl::IsOutOfRange(spec.status())) inbox_->CountRejectedCursor();
     caller.end(spec.status());

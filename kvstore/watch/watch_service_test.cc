@@ -27,7 +27,7 @@ using ::testing::UnorderedElementsAreArray;
 class WatchServiceTest : public KvServiceTest {
  protected:
   WatchServiceTest() {
-    SetClusterVersion(kCoordinationVersion);
+    GiveRoutesAMap();
     StartService({});
   }
 
@@ -289,9 +289,6 @@ TEST_F(WatchServiceTest, BadRequestsAreRejected) {
   EXPECT_EQ(with(id, 64, {1}, 1), kInvalidArgument);
   EXPECT_EQ(with(id, 64, ones, 5), kInvalidArgument);
   EXPECT_EQ(with(id, 64, std::vector<uint64_t>(64), 64), kInvalidArgument);
-
-  SetClusterVersion(kSystemRowsVersion);
-  EXPECT_EQ(CodeOf("k", true), kFailedPrecondition);
 }
 
 TEST_F(WatchServiceTest, WatchersAreLimitedAndACancelFreesAPlace) {

@@ -55,9 +55,6 @@ class UserChange : public std::enable_shared_from_this<UserChange> {
         context_{.keyspace = call.keyspace, .tls_required = call.authenticator.tls_required()} {}
 
   void Submit() {
-    const absl::Status supported =
-        backend_.node.kv().router().CheckClusterVersion(kEtcdAuthVersion, "etcd's Auth service");
-    if (!supported.ok()) return Finish(supported);
     const auto edit = [apply = apply_, context = context_, caller = principal_](AuthRows& rows) {
       absl::Status allowed = CheckCallerIsRoot(caller.user->name, caller.token_id, context.keyspace, rows);
       if (!allowed.ok()) return allowed;

@@ -134,9 +134,8 @@ absl::Status EtcdServer::Impl::Serve(const ApiBackend& api, const std::string& a
 
 void EtcdServer::Impl::Tick(const ApiBackend& api) {
   const ReconnectRounds& rounds = api.reconnect_rounds;
-  const bool upgraded = api.node.kv().router().CheckClusterVersion(kKeyspacesVersion, "etcd's API").ok();
   const bool serves = api.node.health().store_serves() && !api.node.quarantine().active();
-  const bool ready = upgraded && serves && guard_->KnowsCallers() && !rounds.cut_off() && !stop_announced_;
+  const bool ready = serves && guard_->KnowsCallers() && !rounds.cut_off() && !stop_announced_;
   health_.SetServing("", ready);
   probes_->SetNodeReady(ready);
   rpc_->SetCutOff(rounds.cut_off());

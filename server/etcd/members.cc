@@ -35,7 +35,7 @@ etcdserverpb::MemberListResponse ListEtcdMembers(TroupeNode& node, bool tls) {
   etcdserverpb::MemberListResponse list;
   for (const ClusterMap::Node& each : map.nodes) {
     const EtcdAddresses addresses = AddressesOfMember(node, each);
-    if (addresses.client.empty() || map.IsRemoved(each)) continue;
+    if (addresses.client.empty() || each.removed()) continue;
     etcdserverpb::Member& member = *list.add_members();
     member.set_id(each.number);
     member.set_name(each.name);

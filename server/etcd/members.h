@@ -4,7 +4,7 @@
 // So the cluster map stores each node's addresses, until the node is decommissioned or starts without the port.
 //
 // A running node also claims the name etcd@NODE in the cluster's registry, with its address in place of the actor's
-// type. That entry takes precedence, since it needs no quorum and works below kEtcdMembersVersion. But a node forgets
+// type. That entry takes precedence, since it needs no quorum. But a node forgets
 // the registry when it restarts. Either way, a list costs no message.
 #ifndef TROUPE_SERVER_ETCD_MEMBERS_H_
 #define TROUPE_SERVER_ETCD_MEMBERS_H_

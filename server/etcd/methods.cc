@@ -236,7 +236,7 @@ const std::map<std::string, EtcdMethod>& EtcdMethods() {
 
 absl::Status UnsupportedMethod(const std::string& path) {
   if (path.starts_with("/troupe.")) {
-    // Troupe's clients take UNIMPLEMENTED for an old release. But after any other code, they retry a session.
+    // Troupe's clients would retry a session after any other code than UNIMPLEMENTED.
     return {path.ends_with("/Session") ? absl::StatusCode::kUnimplemented : absl::StatusCode::kFailedPrecondition,
             "this port serves etcd's API; Troupe's clients need the port of --listen"};
   }

@@ -15,7 +15,7 @@
 //
 //   Host:      refused while no shard is in contact, because then no actor can run here. Otherwise as Work.
 //   Work:      refused, but a worker that keeps coming back has found no better node, and may stay.
-//   Subscribe: as Work, but it is opened first and ended soon after, because released clients do not retry their first
+//   Subscribe: as Work, but it is opened first and ended soon after, because the SDKs do not retry their first
 //              subscription.
 //
 // The other nodes may recover while this one stays cut off. So a worker that was admitted is drained after 10 s: it

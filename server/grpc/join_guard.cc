@@ -30,7 +30,7 @@ class RejectedSession final : public RpcStream {
  private:
   void Close() {
     if (call_ == nullptr) return;
-    // Released clients take a stream that ends with UNAVAILABLE for a restart, and reconnect to the same node.
+    // The SDKs take a stream that ends with UNAVAILABLE for a restart, and reconnect to the same node.
     std::exchange(call_, nullptr)->Finish(absl::FailedPreconditionError("waiting to join a cluster"));
   }
 

@@ -39,7 +39,6 @@ class FolderListing : public std::enable_shared_from_this<FolderListing> {
     list.set_prefix(prefix_);
     list.set_keys_only(true);
     list.set_page_size(kMaxFolderItems);
-    // A range would need cluster version 11.
     if (!last_.empty()) list.set_page_token(MakePageToken(prefix_, {}, LastKeyCovered()));
     service_.List(list, deadline_ - Now(),
                   [self = shared_from_this()](const absl::StatusOr<kv::v1::ListResponse>& page) { self->Take(page); });

@@ -44,8 +44,7 @@ std::optional<std::string> LockNameIn(const std::string& key, uint64_t lease) {
   return name;
 }
 
-// A page token is "0:" and a token of LeaseService.List. Release 0.4 may put a lease in place of the 0, to skip a part
-// of its page of leases. This node's page may be another, so it skips nothing, and at worst repeats some locks.
+// A page token is "0:" and a token of LeaseService.List.
 class LockListing : public std::enable_shared_from_this<LockListing> {
  public:
   LockListing(TroupeNode& node, Principal principal, HttpServer::Respond respond)

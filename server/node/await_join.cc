@@ -29,19 +29,33 @@ std::string Abridged(const std::string& text) {
   return printable.size() <= kMaxBytes ? printable : Harmless(printable.substr(0, kMaxBytes)) + "...";
 }
 
-Problem FormingProblem(const TroupeNode& node, uint32_t awaited_nodes) {
+std::string LiveNodeNames(const TroupeNode& node) {
   std::vector<std::string> alive;
   for (const swim::Member& member : node.members()) {
     if (member.state == swim::State::kAlive) alive.push_back(member.node.name);
   }
-  return {.summary = absl::StrCat("node ", node.identity().name, " is running and waiting until its new cluster has ",
-                                  "replicated its shards; of ", awaited_nodes,
-                                  " nodes, these are up: ", absl::StrJoin(alive, ", ")),
+  return absl::StrJoin(alive, ", ");
+}
+
+Problem RaisingProblem(const TroupeNode& node) {
+  return {.summary = absl::StrCat("node ", node.identity().name, " is running and waiting until a quorum has raised ",
+                                  "its cluster to version ", kOldestServingVersion,
+                                  "; these nodes are up: ", LiveNodeNames(node)),
+          .remedy =
+              "if this lasts, start the other nodes with this release; if most of them are lost for good, stop "
+              "the rest and run: troupe-node recover DATA_DIR..."};
+}
+
+Problem FormingProblem(const TroupeNode& node, uint32_t awaited_nodes) {
+  return {.summary =
+              absl::StrCat("node ", node.identity().name, " is running and waiting until its new cluster has ",
+                           "replicated its shards; of ", awaited_nodes, " nodes, these are up: ", LiveNodeNames(node)),
           .remedy = "if this lasts, start the other nodes in --join"};
 }
 
 std::optional<Problem> JoinProblem(TroupeNode& node, Instant started) {
   const bool overdue = node.system().executor().Now() - started >= kShardMapOverdue;
+  if (node.raises_version()) return overdue ? std::optional(RaisingProblem(node)) : std::nullopt;
   if (const uint32_t awaited = overdue ? node.map().awaited_nodes : 0) return FormingProblem(node, awaited);
   const std::map<std::string, Problem> problems = node.health().Problems();
   if (const auto found = problems.find(MemberNews::kJoinSubject); found != problems.end()) return found->second;

@@ -1,4 +1,5 @@
-// The first start of a node with --join: it waits for its cluster, and explains what it is waiting for.
+// The start of a node that has no usable cluster map, as at its first start with --join: it waits for its cluster, and
+// explains what it is waiting for.
 #ifndef TROUPE_SERVER_NODE_AWAIT_JOIN_H_
 #define TROUPE_SERVER_NODE_AWAIT_JOIN_H_
 

@@ -51,6 +51,7 @@ class SnapshotInbox;
 class StatePools;
 class Store;
 class TxnService;
+class VersionRaise;
 class VirtualRuntime;
 class WatchService;
 class WorkerPools;
@@ -58,7 +59,7 @@ namespace etcd {
 class EtcdService;
 }  // namespace etcd
 
-// The shards of a cluster of release 0.1 or 0.2, whose nodes do not save that number.
+// The shards of a cluster whose directories have format 5 or less, and so do not store that number.
 inline constexpr ShardId kLegacyShards = 64;
 
 // Where a node stands in the placement of replicas.
@@ -106,6 +107,8 @@ struct Env {
   GossipSettings gossip = {};
   Probation probation = {};
   SaveProbation save_probation = [](const Probation&) { return absl::OkStatus(); };
+  // The version that the node names in its gossip. A test lowers it to stand for an earlier release.
+  uint32_t gossiped_version = kNewestClusterVersion;
 };
 
 // Adds the types of durable/actors/reserved_types.h, as each node does. Validate the result before starting one.
@@ -122,7 +125,12 @@ class TroupeNode {
 
   // The answer comes when the services may be called. A node with copies needs leaders for them, but waits no longer
   // than 2 s for that. A new node needs to know where the shards are, and a new cluster needs its awaited nodes.
+  // An old cluster needs a higher version.
   Future<void> Ready(Duration timeout);
+  // Whether Ready waits for a map, and so for other nodes, which may take any time.
+  bool awaits_map() const { return awaits_map_; }
+  // Whether the node is still raising an old cluster (kvstore/placement/version_raise.h).
+  bool raises_version() const;
 
   // Lets other nodes lead the shards, so that a stop interrupts nobody. The answer comes when they do. Calls to virtual
   // actors that cannot be delivered end soon after this.
@@ -164,11 +172,15 @@ class TroupeNode {
  private:
   // The public constructor reads the saved map.
   TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env& env, const ClusterMap& saved);
-  void StartPlacement(const Env& env, const ClusterMap& saved, std::shared_ptr<std::atomic<bool>> leads_map);
+  void StartPlacement(const Env& env, const ClusterMap& saved, bool knows_peers,
+                      std::shared_ptr<std::atomic<bool>> leads_map);
+  void LearnShardsOnDisk();
   void StartMessaging(Random random);
   void OnMap(const ClusterMap& map);
 
   std::unique_ptr<ActorSystem> system_;
+  const std::shared_ptr<VersionRaise> raise_;
+  const LogStore& logs_;
   Quarantine quarantine_;
   Cluster cluster_;
   const std::function<void(const absl::Status& reason)> refused_;
@@ -179,9 +191,8 @@ class TroupeNode {
   const std::shared_ptr<Beats> beats_;
   Routes routes_;
   Router router_;
-  // These three are about the start.
+  // These two are about the start.
   const bool has_copies_;
-  const bool is_member_;
   const bool awaits_map_;
   std::atomic<bool> has_replicas_ = has_copies_;  // follows the map
   Address<Store> store_;

@@ -13,7 +13,7 @@ namespace troupe {
 QuorumContact MeasureQuorumContact(const ClusterMap& map, std::string_view node_id, const Beats& beats, Instant now) {
   const ClusterMap::Node* const self = map.Find(node_id);
   // Such a node may get no heartbeats.
-  if (self == nullptr || map.version < kScaleOutVersion) return QuorumContact::kAtLeastHalf;
+  if (self == nullptr) return QuorumContact::kAtLeastHalf;
   std::set<uint32_t> silent;
   for (const ClusterMap::Node& node : map.nodes) {
     if (node.number != self->number && !beats.Heard(node.number, now)) silent.insert(node.number);

@@ -2,7 +2,7 @@
 //
 // cluster/transport decides when to connect and queues the frames. This module supplies it with connections: grpc++
 // dials them, and the node's own server (server/rpc) accepts them. Every lane is served both by gRPC and with the TCP
-// framing of release 0.2, so nodes need not agree on which lanes they dial by gRPC.
+// framing, so nodes need not agree on which lanes they dial by gRPC.
 //
 //   TcpTransport transport;
 //   DialWithGrpc(transport, DefaultGrpcLanes());

@@ -28,23 +28,23 @@ using Kind = LaneMessage::Kind;
 
 constexpr std::array kAllLanes = {Lane::kControl, Lane::kRaft, Lane::kActors, Lane::kBulk, Lane::kBeats};
 
-enum class Release {
-  kCurrent,
-  kOld,          // answers LinkService with UNIMPLEMENTED, like 0.2
-  kOldStarting,  // leaves gRPC connections unanswered, like 0.2 before it is ready
+enum class GrpcService {
+  kServed,
+  kMissing,  // answers LinkService with UNIMPLEMENTED
+  kSilent,   // leaves gRPC connections unanswered
 };
 
 class PeerNode final : public FrameReceiver {
  public:
-  explicit PeerNode(Release release = Release::kCurrent, const std::string& listen = "127.0.0.1:0",
+  explicit PeerNode(GrpcService service = GrpcService::kServed, const std::string& listen = "127.0.0.1:0",
                     const std::string& advertised = "")
-      : server_({}, release == Release::kCurrent ? LinkMethods(transport_) : std::map<std::string, RpcMethod>()) {
-    if (release == Release::kCurrent) DialWithGrpc(transport_, {kAllLanes.begin(), kAllLanes.end()});
+      : server_({}, service == GrpcService::kServed ? LinkMethods(transport_) : std::map<std::string, RpcMethod>()) {
+    if (service == GrpcService::kServed) DialWithGrpc(transport_, {kAllLanes.begin(), kAllLanes.end()});
     CHECK(transport_.Listen(listen).ok());
     transport_.SetAddress(advertised.empty() ? address() : advertised, "test");
     transport_.Start(*this);
-    transport_.Accept([this, release](int fd, const std::string& first_bytes) {
-      if (release != Release::kOldStarting) return server_.Serve(fd, first_bytes, transport_.port_loop());
+    transport_.Accept([this, service](int fd, const std::string& first_bytes) {
+      if (service != GrpcService::kSilent) return server_.Serve(fd, first_bytes, transport_.port_loop());
       MutexLock lock(mutex_);
       unanswered_.push_back(fd);
     });
@@ -196,30 +196,28 @@ TEST(GrpcLinksTest, BothSidesLearnWhyTheOtherClosed) {
 TEST(GrpcLinksTest, ANodeThatClaimsAnothersAddressIsRefused) {
   PeerNode node;
   const PeerNode owner;
-  PeerNode copy(Release::kCurrent, "127.0.0.1:0", owner.address());
+  PeerNode copy(GrpcService::kServed, "127.0.0.1:0", owner.address());
   ASSERT_TRUE(copy.Send(node, "mine").ok());
   EXPECT_THAT(copy.AwaitLoss(), HasSubstr(owner.address() + " is the address of node test"));
   EXPECT_THAT(node.frames(), IsEmpty());
 }
 
-TEST(GrpcLinksTest, AnOldNodeIsReachedWithItsFramingAndByGrpcAfterItsUpgrade) {
-  for (const Release release : {Release::kOld, Release::kOldStarting}) {
-    PeerNode node;
-    auto peer = std::make_unique<PeerNode>(release);
-    const std::string address = peer->address();
-    Exchange(node, *peer, Numbered(100));
-    Exchange(*peer, node, Numbered(100), Lane::kRaft);
-    EXPECT_EQ(node.grpc_connections(), 0U);
-    EXPECT_EQ(node.transport().Stats(Lane::kActors).failed_dials, 0U);
-    EXPECT_THAT(node.losses(), IsEmpty());
+TEST(GrpcLinksTest, APeerIsReachedByTcpForAsLongAsItLacksTheGrpcService) {
+  PeerNode node;
+  auto peer = std::make_unique<PeerNode>(GrpcService::kMissing);
+  const std::string address = peer->address();
+  Exchange(node, *peer, Numbered(100));
+  Exchange(*peer, node, Numbered(100), Lane::kRaft);
+  EXPECT_EQ(node.grpc_connections(), 0U);
+  EXPECT_EQ(node.transport().Stats(Lane::kActors).failed_dials, 0U);
+  EXPECT_THAT(node.losses(), IsEmpty());
 
-    peer = nullptr;
-    ASSERT_TRUE(Eventually([&] { return node.losses().size() == 2; }));
-    peer = std::make_unique<PeerNode>(Release::kCurrent, address);
-    ASSERT_TRUE(node.Send(*peer, "upgraded?").ok());
-    ASSERT_TRUE(peer->AwaitFrames(1));
-    EXPECT_EQ(node.grpc_connections(), 1U);
-  }
+  peer = nullptr;
+  ASSERT_TRUE(Eventually([&] { return node.losses().size() == 2; }));
+  peer = std::make_unique<PeerNode>(GrpcService::kServed, address);
+  ASSERT_TRUE(node.Send(*peer, "upgraded?").ok());
+  ASSERT_TRUE(peer->AwaitFrames(1));
+  EXPECT_EQ(node.grpc_connections(), 1U);
 }
 
 // Completes the server's side of the HTTP/2 handshake, and waits for the client to close the connection.
@@ -234,7 +232,7 @@ bool ClosesAfterSettings(int fd) {
 }
 
 TEST(GrpcLinksTest, ADialThatIsAbandonedDuringTheHttp2HandshakeClosesItsConnection) {
-  PeerNode slow(Release::kOldStarting);
+  PeerNode slow(GrpcService::kSilent);
   // After a dial, this node has a thread that polls all of gRPC's sockets.
   PeerNode other;
   Exchange(other, *std::make_unique<PeerNode>(), {"hello"});

@@ -50,10 +50,6 @@ BootstrapPollResponse ToProto(const NodeState& state) {
 absl::StatusOr<NodeState> FromProto(const grpc::Status& status, const BootstrapPollResponse& response,
                                     const RemotePeer& server) {
   if (absl::Status rejection = RejectionIn(status); !rejection.ok()) return rejection;
-  // Release 0.2 lacks the method. Joining is always safe, since it creates no cluster.
-  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED && !server.tls) {
-    return NodeState{.phase = NodeState::Phase::kMember};
-  }
   if (!status.ok()) return absl::UnavailableError(GrpcCause(status.error_message()).substr(0, kMaxCauseBytes));
   // Whether plaintext is allowed was decided before the call.
   if (absl::Status node = CheckIsNode(TlsMode::kTransitional, server, response.node_name()); !node.ok()) return node;

@@ -14,7 +14,7 @@
 namespace troupe {
 
 DiskReserve ReserveOf(const NodeConfig& config);
-// At cluster version 5 nodes do not save the map, so they must know the number of shards by themselves.
+// The shards that the data of release 0.1 is migrated to, and a node's guess until it has a cluster map.
 ShardId LegacyShards(const NodeOptions& options);
 ShardId NewClusterShards(const NodeOptions& options);
 PlacementSettings PlacementOf(const NodeOptions& options);

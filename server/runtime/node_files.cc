@@ -48,11 +48,10 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> OpenDisk(const DataDir& directory, con
   if (!disk.ok() || directory.store_made()) return disk;
   LogStore& logs = (*disk)->disk().logs;
   absl::Status made;
-  const ShardId shards = directory.format() >= kScaleOutVersion ? options.shards : options.legacy_shards;
   if (directory.founder() && logs.Copies().empty()) {
     // An election has already shown that the nodes in --join have no cluster.
     if (!options.elect) made = WriteProbation(directory, Probation::Begin());
-    if (made.ok()) made = FoundCopies(shards, logs);
+    if (made.ok()) made = FoundCopies(options.shards, logs);
   }
   if (made.ok()) made = directory.MarkStoreMade();
   if (!made.ok()) return made;

@@ -22,7 +22,7 @@ struct NodeFilesOptions {
   bool replace_copy = false;
   bool knows_others = false;  // whether nodes to join were named
   ShardId shards = 0;         // how many a new cluster has
-  ShardId legacy_shards = 0;  // how many a cluster of version 5 has, also one that is migrated from release 0.1
+  ShardId legacy_shards = 0;  // how many the data of release 0.1 is migrated to
   // If set, it is asked whether a node that has never been in a cluster bootstraps one, although it has nodes to join.
   std::function<absl::StatusOr<bool>(DataDir& directory)> elect = nullptr;
   StorageBudget budget = {};

@@ -28,8 +28,7 @@ struct NodeOptions {
   std::function<void(const absl::Status& reason)> on_fatal;
   // The threads that run actors, the store's included; 0 for one per core. Fewer suit a node that shares its machine.
   int workers = 0;
-  // Prefer config.shards, which overrides this for a new cluster. In a cluster of release 0.2 that was created with it,
-  // every node needs it until the upgrade is finalized. 0 for the default.
+  // Prefer config.shards, which overrides this for a new cluster. 0 for the default.
   uint32_t shards = 0;
   // For benchmarks: the lanes that this node dials by gRPC, if not the default ones. With config.peer_transport "tcp"
   // there are none.

@@ -52,7 +52,7 @@ constexpr Duration kDiskPoll = absl::Milliseconds(5);
 constexpr Duration kFirstMapTimeout = absl::Seconds(10);
 
 // A node that bootstraps a cluster leads its shards before it has written the map. Until then it does not know the
-// cluster version, and would turn away transactions, watches and changes to users.
+// cluster version, and would store no fingerprints.
 void AwaitFirstMap(TroupeNode& node) {
   const absl::StatusOr<Address<Placement>> placement =
       node.system().Lookup<Placement>(PlacementName(node.identity().name));
@@ -288,16 +288,15 @@ DiskRoom NodeRuntime::RunMonitors() {
 }
 
 absl::Status NodeRuntime::AwaitReady() {
-  const ClusterMap map = node_->map();
-  const bool forming = map.epoch > 0 ? map.awaited_nodes > 0 : !options_.config.bootstrap_expect.empty();
-  if (!first_join_ && !forming) {
+  if (!first_join_ && !node_->awaits_map()) {
     absl::Status ready = node_->Ready(kRestartReadyTimeout).Wait();
-    if (ready.ok() && map.epoch == 0 && files_.directory->founded()) AwaitFirstMap(*node_);
+    if (ready.ok() && files_.directory->founded()) AwaitFirstMap(*node_);
     absl::SleepFor(facts_.started + TimeForClaims(files_, node_->identity().address) - executor_.Now());
     return rejection().ok() ? ready : rejection();
   }
-  absl::Status waiting =
-      absl::UnavailableError(absl::StrCat("node ", options_.config.name, " is running and waiting to join a cluster"));
+  absl::Status waiting = absl::UnavailableError(
+      absl::StrCat("node ", options_.config.name, " is running and waiting to ",
+                   node_->raises_version() ? "raise the version of its cluster" : "join a cluster"));
   LOG(INFO) << waiting.message();
   ReportNotReady(std::string(waiting.message()));
   const auto report = [&](const absl::Status& reason) {

@@ -77,6 +77,7 @@ void SimMachines::Start(const std::string& name) {
     machine.transport.reset();
     return;
   }
+  if (on_open) on_open(name, *disk);
   machine.open_disk.emplace(*disk);
   machine.rooms.clear();
   LookAtDisk(name);  // as a real node does before it starts
@@ -85,6 +86,7 @@ void SimMachines::Start(const std::string& name) {
                     .id = absl::StrCat(node_name, std::string(28 - node_name.size(), '0'),
                                        absl::Dec(machine.serial, absl::kZeroPad4)),
                     .generation = machine.memory.generation};
+  const uint32_t version = gossiped_versions.contains(name) ? gossiped_versions.at(name) : kNewestClusterVersion;
   machine.node = std::make_unique<TroupeNode>(NodeIdentity{run, machine.memory.cluster_id, AddressOf(name)}, seeds,
                                               NodeFacts{.version = "simulated", .started = simulator_.Now()},
                                               Env{.executor = *machine.executor,
@@ -121,7 +123,8 @@ void SimMachines::Start(const std::string& name) {
                                                       [&machine](const Probation& probation) {
                                                         machine.memory.probation = probation;
                                                         return absl::OkStatus();
-                                                      }});
+                                                      },
+                                                  .gossiped_version = version});
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
 }

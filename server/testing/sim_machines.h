@@ -97,6 +97,8 @@ class SimMachines {
   bool hides_free_space = false;
   // The format of the first node's directory, and so the version of the cluster.
   uint32_t founding_format = kNewestClusterVersion;
+  // By node: Env::gossiped_version, read at each start.
+  std::map<std::string, uint32_t> gossiped_versions;
   // Whether the nodes follow the users and roles, as those with TLS do.
   bool tls = false;
   // The settings of each node, read at each start.
@@ -106,6 +108,10 @@ class SimMachines {
 
   // Makes the disk of each machine.
   std::function<std::unique_ptr<SimDisk>()> make_disk = NewMemoryDisk;
+  // If it is set, it is called at each start before the node exists, and may rewrite the stores.
+  std::function<void(const std::string& name, const Disk&)> on_open;
+  // The format of the node's directory.
+  uint32_t& format(const std::string& name) { return machines_.at(name).memory.format; }
   // What is on the machines' disks, which must be in memory.
   std::vector<const MemoryDisk*> disks() const;
   std::map<std::string, const MemoryDisk*> disks_by_node() const;

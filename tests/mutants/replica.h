@@ -51,7 +51,6 @@ enum class ReplicaMutant {
   kExpiresLockedKey,
   kDoesNotLockGuard,
   kTrustsMissingKey,
-  kParallelLockWaits,
   kParkedRequestsKeepOutFinish,
   kHoldSkipsDrain,
   kResumeIgnoresLapse,

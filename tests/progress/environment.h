@@ -10,7 +10,6 @@
 #include "absl/strings/str_format.h"
 #include "actor/base/random.h"
 #include "actor/base/time.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::sim {
 
@@ -61,7 +60,6 @@ struct Environment {
   bool small_limits = false;  // for logs, uncommitted entries, listings and scans
   bool adds_node = false;     // so that replicas move under load
   int splits = 0;             // they meet the load and the fault
-  uint32_t cluster_version = kNewestClusterVersion;
 };
 
 }  // namespace troupe::sim

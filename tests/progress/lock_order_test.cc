@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/txn/txn_service.h"
 #include "tests/sim/harness/cross_shard_fixture.h"
 #include "tests/sim/harness/steady_disk.h"
@@ -124,7 +123,7 @@ TEST_F(LockOrderTest, NobodyFindsAKeyExpiredWhileATransactionMayCommitOnIt) {
 }
 
 TEST_F(LockOrderTest, YoungerIntentsMakeSpaceForAnOlderOne) {
-  cluster_.founding_format = kSplitVersion - 1;  // for the lowest limits
+  cluster_.budget.shard_queue_bytes = 0;  // for the lowest limits
   StartOne();
   const std::string blocker = Block(b_), old = NewAttempt(), large(kMaxValueBytes, 'v');
   std::vector<Pending<kv::v1::TxnResponse>> holders(7);

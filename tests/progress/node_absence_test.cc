@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/replica/host/beats.h"
 #include "kvstore/storage/copy.h"
@@ -190,7 +189,6 @@ TEST_F(RollbackTest, ANodeThatHasHadReplicasSinceTheCopyIsRefusedWithoutStorageT
 
 TEST(QuorumContactTest, AMovingShardWithoutALeaderNeedsTheQuorumOfItsTarget) {
   ClusterMap map;
-  map.version = kScaleOutVersion;
   ClusterMap::Group& group = map.groups[0];
   for (const uint32_t number : {1U, 2U, 3U}) {
     map.nodes.push_back({.number = number, .id = std::to_string(number)});

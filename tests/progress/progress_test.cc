@@ -22,29 +22,23 @@ TEST(ProgressTest, EveryWorkloadFinishesInEveryEnvironment) {
 
 const Workload& WorkloadNamed(std::string_view name) { return *std::ranges::find(Workloads(), name, &Workload::name); }
 
-// The locking of release 0.4 stalls here, which also shows that the checks work.
-void ExpectProgressOnlyByAge(std::string_view name, Environment environment) {
-  const Workload& workload = WorkloadNamed(name);
-  EXPECT_EQ(CheckProgress(/*seed=*/1, environment, workload), absl::OkStatus());
-  environment.cluster_version = kTransactionsVersion;
-  EXPECT_NE(CheckProgress(/*seed=*/1, environment, workload), absl::OkStatus());
+void ExpectProgress(std::string_view name, const Environment& environment) {
+  EXPECT_EQ(CheckProgress(/*seed=*/1, environment, WorkloadNamed(name)), absl::OkStatus());
 }
 
 TEST(ProgressTest, ThreeWritersOfTheSameKeysTakeTurns) {
-  ExpectProgressOnlyByAge("transactions", {.round_trip_ms = 40, .shards = 24, .callers = 3, .keys = 20, .width = 20});
+  ExpectProgress("transactions", {.round_trip_ms = 40, .shards = 24, .callers = 3, .keys = 20, .width = 20});
 }
 
 TEST(ProgressTest, SmallTransactionsDoNotStarveAWideOne) {
-  ExpectProgressOnlyByAge("wide write",
-                          {.round_trip_ms = 40, .shards = 24, .callers = 12, .keys = 200, .width = 2, .timeout_s = 15});
+  ExpectProgress("wide write",
+                 {.round_trip_ms = 40, .shards = 24, .callers = 12, .keys = 200, .width = 2, .timeout_s = 15});
 }
 
-TEST(ProgressTest, FencedWritesRunTogether) {
-  ExpectProgressOnlyByAge("fenced writes", {.round_trip_ms = 40, .callers = 32});
-}
+TEST(ProgressTest, FencedWritesRunTogether) { ExpectProgress("fenced writes", {.round_trip_ms = 40, .callers = 32}); }
 
 TEST(ProgressTest, AHotKeyServesAllCallersInTurn) {
-  ExpectProgressOnlyByAge("hot key", {.round_trip_ms = 40, .callers = 24, .timeout_s = 15});
+  ExpectProgress("hot key", {.round_trip_ms = 40, .callers = 24, .timeout_s = 15});
 }
 
 TEST(ProgressTest, AHotKeyKeepsItsThroughputUnderOverload) {

@@ -27,7 +27,6 @@ class ProgressTrial {
   ProgressTrial(uint64_t seed, const Environment& environment, const Workload& workload)
       : env_(environment), workload_(workload), cluster_(seed) {
     cluster_.shards = static_cast<ShardId>(env_.shards);
-    cluster_.founding_format = env_.cluster_version;
     cluster_.make_disk = [] { return std::make_unique<SteadyDisk>(); };
     cluster_.max_log_bytes = env_.small_limits ? 16 << 10 : 64 << 20;
     if (env_.small_limits) cluster_.budget = {.uncommitted_bytes = 64 << 10, .listings = 2, .scans = 2};

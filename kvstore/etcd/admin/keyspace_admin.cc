@@ -168,11 +168,8 @@ void KeyspaceAdmin::Create(const keyspace::v1::CreateKeyspaceRequest& request, D
                            Done<Keyspace> done) const {
   if (request.loading() && request.creation_id() == 0)
     return done(absl::InvalidArgumentError("loading needs a creation_id"));
-  if (request.replacement_id() != 0) {
-    if (!request.loading()) return done(absl::InvalidArgumentError("a replacement_id needs loading"));
-    const absl::Status possible = router_.CheckClusterVersion(kKeyspaceReplacementVersion, "replacing a keyspace");
-    if (!possible.ok()) return done(possible);
-  }
+  if (request.replacement_id() != 0 && !request.loading())
+    return done(absl::InvalidArgumentError("a replacement_id needs loading"));
   EtcdAdminChange change = AdminChange(EtcdAdminChange::CREATE, request.creation_id());
   change.set_loading(request.loading());
   change.set_replacement_id(request.replacement_id());
@@ -196,10 +193,6 @@ void KeyspaceAdmin::Delete(const keyspace::v1::DeleteKeyspaceRequest& request, D
 void KeyspaceAdmin::Load(const keyspace::v1::LoadKeyspaceRequest& request, Duration timeout,
                          Done<Keyspace> done) const {
   if (absl::Status valid = CheckLoad(request); !valid.ok()) return done(valid);
-  if (!request.leases().empty()) {
-    const absl::Status possible = router_.CheckClusterVersion(kLeaseImportVersion, "importing leases");
-    if (!possible.ok()) return done(possible);
-  }
   EtcdAdminChange change = AdminChange(EtcdAdminChange::LOAD, request.creation_id());
   for (const LoadKeyspaceRequest::Row& row : request.rows()) {
     etcdserverpb::KeyValue& out = *change.add_rows();
@@ -241,10 +234,7 @@ void KeyspaceAdmin::Open(const keyspace::v1::OpenKeyspaceRequest& request, Durat
 void KeyspaceAdmin::List(const keyspace::v1::ListKeyspacesRequest& request, Duration timeout,
                          Done<keyspace::v1::ListKeyspacesResponse> done) const {
   const std::string& name = request.name();
-  absl::Status possible = name.empty() ? absl::OkStatus() : CheckKeyspaceName(name);
-  possible.Update(router_.CheckClusterVersion(kKeyspacesVersion, "a keyspace"));
-  if (absl::IsFailedPrecondition(possible)) return done(keyspace::v1::ListKeyspacesResponse());
-  if (!possible.ok()) return done(possible);
+  if (absl::Status valid = name.empty() ? absl::OkStatus() : CheckKeyspaceName(name); !valid.ok()) return done(valid);
   const Instant deadline = router_.executor().Now() + timeout;
   const auto pass = [&router = router_, name, deadline](const ShardMap& map, Duration) {
     return ListKeyspacesIn(router, map, name, deadline);

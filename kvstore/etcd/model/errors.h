@@ -58,7 +58,7 @@ inline constexpr EtcdError kRoleNotGranted{absl::StatusCode::kFailedPrecondition
 inline constexpr EtcdError kPermissionNotGranted{absl::StatusCode::kFailedPrecondition,
                                                  "permission is not granted to the role"};
 
-// These have no counterpart in etcd. Nodes identify them by text too, since release 0.5 sends nothing else.
+// These have no counterpart in etcd. Nodes identify them by their text.
 inline constexpr EtcdError kNoKeyspace{absl::StatusCode::kFailedPrecondition, "the keyspace does not exist"};
 inline constexpr EtcdError kKeyspaceClosed{absl::StatusCode::kUnavailable, "the keyspace is being restored or deleted"};
 inline constexpr EtcdError kKeyspaceReplaced{absl::StatusCode::kUnavailable, "the keyspace was deleted or restored"};

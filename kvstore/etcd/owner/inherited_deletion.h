@@ -10,7 +10,7 @@
 
 namespace troupe::etcd {
 
-// The old owner's answer. To a node of release 0.5 it is a timeout.
+// The old owner's answer.
 ListenerAnswer UnfinishedDeletion(const EtcdHead& head, const std::optional<EtcdOutcome>& txn_outcome);
 
 class InheritedDeletion {

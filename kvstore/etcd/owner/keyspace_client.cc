@@ -37,8 +37,6 @@ ShardId KeyspaceClient::ShardOf(const std::string& keyspace) const {
 }
 
 Future<ListenerAnswer> KeyspaceClient::Send(const std::string& keyspace, ListenerCall call, Duration timeout) const {
-  absl::Status possible = router_.CheckClusterVersion(kKeyspacesVersion, "etcd's API");
-  if (!possible.ok()) return ResolvedFuture<ListenerAnswer>(std::move(possible));
   call.slot = SlotOf(RowKeys(keyspace).Head());
   return router_.CallListener(std::move(call), timeout);
 }

@@ -16,8 +16,7 @@ namespace etcd {
 // Thread-safe. The router must outlive the futures, which end by their timeout. Errors, besides those of the model:
 //   kNoLeader, kTooManyRequests  nothing was done
 //   kTimedOut                    the outcome is unknown
-//   FAILED_PRECONDITION          the cluster is below version 12
-// An EtcdAdminChange gets the router's errors instead of the first three.
+// An EtcdAdminChange gets the router's errors instead of these three.
 class KeyspaceClient {
  public:
   explicit KeyspaceClient(Router& router) : router_(router) {}

@@ -90,7 +90,7 @@ void KeyspaceLifecycle::Close(EtcdHead::Closed reason) {
 void KeyspaceLifecycle::FinishErasing() {
   const EtcdHead erased = head_;
   if (!erased.replacing()) {
-    head_ = DeletedHead(env_.keeps_deleted_head ? erased.first_revision() : 0);
+    head_ = DeletedHead(erased.first_revision());
     return;
   }
   PrepareHead();

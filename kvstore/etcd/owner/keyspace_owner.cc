@@ -58,9 +58,8 @@ void KeyspaceOwner::Advance(Context& context) {
 
 void KeyspaceOwner::Confirm(std::shared_ptr<const BatchPlan> plan, Context& context) {
   const absl::StatusOr<Address<Replica>> replica = FindLocalReplica(assignment_.cluster, assignment_.shard);
-  // This node may learn of an upgrade later than the caller's. Without the cluster's ID, the head would seem foreign.
-  if (!replica.ok() || !assignment_.router.CheckClusterVersion(kKeyspacesVersion, "a keyspace").ok() ||
-      assignment_.cluster.self().cluster_id.empty()) {
+  // Without the cluster's ID, the head would seem foreign.
+  if (!replica.ok() || assignment_.cluster.self().cluster_id.empty()) {
     return Fail(NotOwner(), nullptr, context);
   }
   context.Then(replica->Ask(ConfirmRead{}, kMaxTimeout),
@@ -79,8 +78,6 @@ void KeyspaceOwner::Evaluate(std::shared_ptr<const BatchPlan> plan, Context& con
                .seed = random_.Next()};
   env.source.state = confirmed_.state;
   if (const auto volumes = assignment_.space->volumes()) env.source.limits.reserve_bytes = volumes->usable_reserve;
-  if (IsErasing(plan->head))
-    env.keeps_deleted_head = assignment_.router.CheckClusterVersion(kDeletedKeyspaceHeadVersion, "a deleted head").ok();
   if (plan->kind == BatchPlan::Kind::kRequests) {
     absl::StatusOr<BatchResult> result = EvaluateFrom(StateStore::ReadFrom::kMemory, *plan, env, executor);
     if (result.ok()) return Commit(*std::move(result), context);

@@ -45,9 +45,8 @@ struct BatchPlan {
 struct BatchEnv {
   RowSource source;
   std::string cluster_id;
-  bool keeps_deleted_head = false;  // whether the cluster version lets a deleted keyspace keep its head row
-  uint64_t clock = 0;               // the shard's clock, in milliseconds
-  uint64_t seed = 0;                // for new IDs
+  uint64_t clock = 0;  // the shard's clock, in milliseconds
+  uint64_t seed = 0;   // for new IDs
   // Once this is false, further requests are deferred, so that costly ones cannot hold up the next renewals.
   std::function<bool()> has_time = [] { return true; };
 };

@@ -246,7 +246,7 @@ TEST(InheritedDeletionTest, AnswersOnlyForTheDeletionThatItFoundAndFinished) {
 
 class KeyspaceClientTest : public LoneStoreFixture {
  protected:
-  KeyspaceClientTest() : LoneStoreFixture(1) { SetClusterVersion(kKeyspacesVersion); }
+  KeyspaceClientTest() : LoneStoreFixture(1) { GiveRoutesAMap(); }
   ~KeyspaceClientTest() override { system_.reset(); }
 
   template <typename R>
@@ -309,14 +309,11 @@ class KeyspaceHostTest : public KeyspaceClientTest {
                                      OwnerOptions{.limits = {.commit_bytes = 4096}, .purge_delay = absl::Seconds(5)});
 };
 
-TEST_F(KeyspaceHostTest, OnlyAChangeAtVersion12CreatesTheDefaultKeyspace) {
+TEST_F(KeyspaceHostTest, OnlyAChangeCreatesTheDefaultKeyspace) {
   const uint64_t before = Shard().revision;
   EXPECT_EQ(Write(DeletionOf("a")).value().head().incarnation(), 0);
   EXPECT_EQ(Await(client_.Write("blue", PutOf("a"), kDefaultTimeout)).status(), kNoKeyspace());
-  SetClusterVersion(kKeyspacesVersion - 1);
-  EXPECT_TRUE(absl::IsFailedPrecondition(Write(PutOf("a")).status()));
   EXPECT_EQ(Shard().revision, before);
-  SetClusterVersion(kKeyspacesVersion);
   EXPECT_EQ(Write(PutOf("a")).value().head().revision(), 2);
   EXPECT_EQ(host_->Owned().size(), 1);
 }
@@ -398,7 +395,6 @@ TEST(LeaseTakeoversTest, AllLeasesExpireAlthoughEachTakeoverExtendsAnother) {
 }
 
 TEST_F(KeyspaceHostTest, AReplacementOutlastsItsOwnerAndIsNotRepeated) {
-  SetClusterVersion(kKeyspaceReplacementVersion);
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(Write(PutOf(absl::StrCat("k", i))).ok());
   EtcdWrite replace = ChangeOf(EtcdAdminChange::CREATE), open = ChangeOf(EtcdAdminChange::OPEN);
   for (EtcdWrite* write : {&replace, &open}) write->mutable_admin()->set_creation_id(7);

@@ -95,7 +95,8 @@ AnsweredRequests::Known AnsweredRequests::Find(const RequestId& id, uint64_t clo
 std::vector<WriteOutcome> AnsweredRequests::Kept(std::vector<WriteOutcome> outcomes) {
   for (WriteOutcome& outcome : outcomes) {
     if (!outcome.before.has_value() || outcome.is_read) continue;
-    // The value of a deleted key is left out already. It still counts, so that release 0.2 keeps the same other values.
+    // The value of a deleted key is left out already. It still counts, so that a stored log gives the same rows as
+    // before.
     const size_t bytes = outcome.before_bytes;
     const bool too_much = bytes > kLongestNumber && value_bytes_ + bytes > kMostValueBytes;
     if (too_much || bytes > kMaxValueBytesInDetails) {

@@ -52,8 +52,8 @@ size_t LoadedBytesOf(const WriteKeys& request) {
 size_t BatchReads::AddRequests(std::span<const WriteKeys> requests, bool all_keys) {
   size_t loaded_bytes = 0;
   for (const WriteKeys& request : requests) {
-    // Only an older release proposes fuller entries, so no caller here waits for their previous values. The values
-    // that they write again are read when their turn comes.
+    // Only a stored log of release 0.3 has fuller entries, so no caller here waits for their previous values. The
+    // values that they write again are read when their turn comes.
     const bool may_load_all = loaded_bytes < kFullLoadBytes;
     loaded_bytes += LoadedBytesOf(request);
     for (const WriteKey& write : request.writes) {

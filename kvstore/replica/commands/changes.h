@@ -50,7 +50,7 @@ struct ChangePage {
 // its caller knows could be trimmed while it waits.
 inline constexpr size_t kMaxUnreportedBytes = 1 << 20;
 
-// Asks the leader for changes. It needs cluster version 8. A page whose position has not advanced was confirmed by a
+// Asks the leader for changes. A page whose position has not advanced was confirmed by a
 // quorum, so an isolated leader cannot appear current.
 // Errors: kOutOfRange, the history does not reach back to `after`; kUnavailable and kResourceExhausted, retry.
 struct ReadChanges {

@@ -312,7 +312,7 @@ std::string EncodeRenewHistory(uint64_t clock) { return EncodeOperation<replica:
 std::string EncodeSeal(uint64_t clock, ShardId shard, uint32_t attempt) {
   internal::v1::ShardCommand command;
   replica::SealCommand::Encode(shard, attempt, command);
-  // Below cluster version 15 no attempt is ever withdrawn, so the first is the only one.
+  // The older format has no attempt, and stands for the first.
   return Encode(attempt == 0 ? replica::kSplitFormat : replica::kDiskSpaceFormat, clock, command);
 }
 

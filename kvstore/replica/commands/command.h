@@ -30,7 +30,8 @@ struct LogCommand {
 };
 
 // The first byte is the format (operation.h). A format that this program does not know is kDataLoss.
-// The cluster version decides whether the entry scales the shard's limits, and whether it keeps the fingerprints.
+// The cluster version decides whether the entry keeps the fingerprints. Without one, as in the map group, the entry
+// leaves the shard's limits unscaled, like the stored entries of versions below 14.
 std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests, uint32_t cluster_version = 0);
 std::string EncodeExpired(uint64_t clock, const std::vector<Expiry>& expired);
 std::string EncodeContentMark(uint64_t clock);

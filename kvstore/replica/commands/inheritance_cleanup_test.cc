@@ -301,16 +301,11 @@ TEST_F(InheritanceCleanupTest, ARowThatATransactionHasLockedStays) {
   EXPECT_THAT(Rows(child, SystemKind::kLease), SizeIs(1));
 }
 
-TEST_F(InheritanceCleanupTest, ALeaderProposesOneStepAtATimeOnceTheClusterVersionAllowsIt) {
+TEST_F(InheritanceCleanupTest, ALeaderProposesOneStepAtATime) {
   Lead();
-  const auto map = std::make_shared<MapFacts>();
-  host_.map = map;
   InheritanceCleaner cleaner(host_);
   AppliedPoint child = state_.applied();
   child.shard = kId;
-  map->cluster_version = kInheritanceCleanupVersion - 1;
-  EXPECT_FALSE(cleaner.Tick(raft_, child, now_));
-  map->cluster_version = kInheritanceCleanupVersion;
   EXPECT_FALSE(cleaner.Tick(raft_, state_.applied(), now_)) << "a founding shard has inherited nothing";
   EXPECT_TRUE(cleaner.Tick(raft_, child, now_));
   EXPECT_FALSE(cleaner.Tick(raft_, child, now_));

@@ -26,9 +26,9 @@
 
 namespace troupe::replica {
 
-// The first byte of a command. An entry has the lowest format that covers its fields, so that older releases can read
-// it whenever possible.
-inline constexpr char kBaseFormat = 3;          // release 0.2
+// The first byte of a command. An entry has the lowest format that covers its fields, so that the previous release
+// can read it whenever possible. Stored logs have all of these formats.
+inline constexpr char kBaseFormat = 3;          // cluster version 5
 inline constexpr char kScaleOutFormat = 4;      // cluster version 6
 inline constexpr char kSystemRowsFormat = 5;    // cluster version 7
 inline constexpr char kCoordinationFormat = 6;  // cluster version 8

@@ -106,7 +106,7 @@ struct KeyReadings {
   // Whether they are known to show one point in time, with no transaction half done.
   bool simultaneous = false;
 };
-// Reads several keys of one shard. Their own freshness and trace context are ignored. Needs cluster version 12.
+// Reads several keys of one shard. Their own freshness and trace context are ignored.
 struct ReadKeyBatch {
   using Result = KeyReadings;
   // The answer must fit a frame. It holds a full batch of values up to this size, and leaves out those beyond that.
@@ -119,7 +119,7 @@ struct ReadKeyBatch {
   bool waits_for_locks = true;
 };
 
-// The part that a WriteKey has in a transaction (transaction.h). Any but the default needs cluster version 8.
+// The part that a WriteKey has in a transaction (transaction.h).
 struct TxnStep {
   enum class Role : uint8_t {
     kAlways,     // runs in both branches
@@ -160,16 +160,16 @@ struct WriteKey {
   bool keeps_value = false;
   // The key comes back from a backup, with this version; 0 otherwise.
   uint64_t restored_version = 0;
-  // With `add`: the TTL of the key if this write creates it. Needs cluster version 6.
+  // With `add`: the TTL of the key if this write creates it.
   uint64_t initial_ttl_ms = 0;
-  // A system row needs cluster version 7, and has no TTL.
+  // A system row has no TTL.
   SystemKind kind = SystemKind::kNone;
-  // The rest needs cluster version 8. With a lease instead of a TTL, the key is attached to that.
+  // With a lease instead of a TTL, the key is attached to that.
   uint64_t lease = 0;
   // For a system row: the shard's clock at the write is stored in front of the value, in kStampBytes big-endian bytes.
   bool stamped = false;
   TxnStep step = {};
-  // Unless it is 0, the condition has the SHA-256 of a value of this size, in its place. Needs cluster version 14.
+  // Unless it is 0, the condition has the SHA-256 of a value of this size, in its place.
   uint32_t hashed_bytes = 0;
 };
 inline constexpr int kStampBytes = 8;
@@ -193,8 +193,7 @@ struct TxnAge {
 // The last part of its timeout, in which a request no longer waits for locks, so that it ends with a known outcome.
 inline absl::Duration TimeToCommit(absl::Duration timeout) { return std::min(timeout / 4, absl::Milliseconds(1500)); }
 
-// Makes a WriteKeys one shard's part in a transaction across shards (kvstore/txn). Each phase is safe to repeat. It
-// needs cluster version 11.
+// Makes a WriteKeys one shard's part in a transaction across shards (kvstore/txn). Each phase is safe to repeat.
 struct TxnPart {
   // The numbers are stored. Only a Lock has writes and a request ID.
   enum class Phase : uint8_t {
@@ -210,11 +209,12 @@ struct TxnPart {
 
   Phase phase = Phase::kLock;
   std::string attempt = {};  // TxnAttempt::Name
-  bool waits = false;        // a Lock without an age waits for other attempts, instead of returning kConflict
+  bool waits = false;        // has no effect, but is part of the stored intents without an age
   bool only_reads = false;   // a Lock that will never be committed, so that reads need not wait for it
   TxnVerdict verdict = {};
   std::vector<ShardId> other_shards = {};  // for kCommit
-  // Needs cluster version 12. A Lock with an age always waits, and shares the rows that it only reads. A Release that
+  // Only Locks that were stored below cluster version 12 lack an age. They share no rows, not even those that they
+  // only read. A Release that
   // names a coordinator also cancels all Locks that this one has waiting.
   TxnAge age = {};
 };
@@ -248,8 +248,8 @@ inline WriteKeys OneWrite(WriteKey write) {
   return request;
 }
 
-// Rows that a shard may leave out of a scan, so that they cost no round trips. The caller must still filter: release
-// 0.4 ignores this, and a scan that has skipped much ends with such a row, after which the next one continues.
+// Rows that a shard may leave out of a scan, so that they cost no round trips. The caller must still filter:
+// a scan that has skipped much ends with such a row, after which the next one continues.
 struct SkipHint {
   static constexpr int kMaxItems = 8;  // in each list
 
@@ -273,7 +273,7 @@ struct ScanShard {
   // limits. A key that has since been detached or deleted has version 0.
   uint64_t lease = 0;
   // Also waits for the writes that the leader has proposed, so that a write and a scan that should see it can be sent
-  // together. This is a hint, which release 0.4 ignores: the caller must check the result's revision.
+  // together. This is a hint: the caller must check the result's revision.
   bool after_proposals = false;
   // Part of a listing, so it runs at a low priority. Scans that locks, leases or actors wait for do not.
   bool bulk = false;
@@ -294,11 +294,11 @@ struct BarrierStep {
   enum class Kind : uint8_t { kDrain, kHold, kResume, kDrop };
 
   Kind kind = Kind::kDrain;
-  // Random; names the barrier. kDrop also takes the ID of a plain scan's view, which release 0.4 ignores.
+  // Random; names the barrier. kDrop also takes the ID of a plain scan's view.
   uint64_t token = 0;
 };
 
-// A view outlasts a split, so its ID ends with its shard. Those of release 0.5 and earlier do not.
+// A view outlasts a split, so its ID ends with its shard.
 inline constexpr int kViewShardBits = 11;
 constexpr ShardId ShardOfView(uint64_t view) { return static_cast<ShardId>(view % (1 << kViewShardBits)); }
 constexpr uint64_t LeaderView(ShardId shard, uint64_t term, uint64_t sequence) {
@@ -311,7 +311,7 @@ constexpr uint64_t PinnedView(ShardId shard, uint32_t node, uint64_t token) {
 constexpr bool IsPinned(uint64_t view) { return view >> 63 != 0; }
 constexpr uint32_t HolderOf(uint64_t pinned_view) { return pinned_view >> 39 & 0xFF'FFFF; }
 
-// A request for the ShardListener on the shard's leader. The replica passes it on unread. Needs cluster version 12.
+// A request for the ShardListener on the shard's leader. The replica passes it on unread.
 struct ListenerAnswer {
   std::string payload;
 };

@@ -87,7 +87,7 @@ class Beats {
   std::vector<DiskNews> OtherDisks(Instant now) const;
 
   // The report of this node's SpaceAccount, and that of another node. Null if there is none: the node was not heard of
-  // late, or runs release 0.6 or earlier. The pointer stays the same while the report does.
+  // late. The pointer stays the same while the report does.
   void SetSpace(const NodeSpace& own);
   std::shared_ptr<const NodeSpace> own_space() const;
   std::shared_ptr<const NodeSpace> SpaceOf(uint32_t node, Instant now) const;

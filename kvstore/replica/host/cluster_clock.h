@@ -1,6 +1,6 @@
 // The cluster's clock: the milliseconds that its nodes have counted together since it was founded. It dates messages
 // between nodes, for reads with a maximum age. It jumps when a node returns that has counted more, so deadlines use
-// shard_clock.h instead; release 0.2 uses this clock for them too.
+// shard_clock.h instead.
 //
 // No wall clock takes part, so none can jump. Each node counts the time that passes while it runs, and takes over the
 // time of the others where that is later. Time in which no node runs does not count.

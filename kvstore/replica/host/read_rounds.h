@@ -11,8 +11,7 @@
 // leader then uses Raft's own round, and a follower leaves the read to the leader. So time decides which way is taken,
 // but never whether a read is confirmed.
 //
-// The responding replicas take no turn, and idle shards stay quiescent. Raft's round also serves after 50 ms, and below
-// cluster version 11.
+// The responding replicas take no turn, and idle shards stay quiescent. Raft's round also serves after 50 ms.
 #ifndef TROUPE_KVSTORE_REPLICA_HOST_READ_ROUNDS_H_
 #define TROUPE_KVSTORE_REPLICA_HOST_READ_ROUNDS_H_
 

@@ -35,10 +35,9 @@ struct RaftTick {};
 // Messages of other replicas of the shard, in the order in which they were sent.
 struct RaftMessages {
   std::vector<raft::Message> messages;
-  std::shared_ptr<void> place;  // what they take of the node's budget for messages that wait
-  uint64_t clock = 0;           // the cluster's, when they were sent
+  std::shared_ptr<void> charge;  // what they take of the node's budget for messages that wait
+  uint64_t clock = 0;            // the cluster's, when they were sent
   std::optional<ClockReading> shard_clock;
-  bool legacy_clock = false;  // the sender runs release 0.2
 };
 // The states are on disk as they were, so logs may be cut up to there.
 struct StatesFlushed {
@@ -107,7 +106,7 @@ struct ConvertLayout {
 struct WantedCopies {
   std::vector<raft::ReplicaId> copies;
   raft::ReplicaId leader;
-  // The epoch at which the map chose `copies`. It is 0 before cluster version 6, and for a shard that has never moved.
+  // The epoch at which the map chose `copies`. It is 0 for a shard that has never moved.
   uint64_t epoch = 0;
   // Replicas on nodes that are draining or being decommissioned. They lead only if no other can.
   std::vector<raft::ReplicaId> drained = {};

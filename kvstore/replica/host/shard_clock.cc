@@ -28,11 +28,6 @@ ClockReading ShardClock::Read(Instant now) const {
   return {base_.term, base_.index, TimeAt(node_clock_->Uptime(now)), base_.provisional};
 }
 
-uint64_t ShardClock::Lag(Instant now) const {
-  const uint64_t node_time = node_clock_->Now(now);
-  return node_time - std::min(node_time, Now(now));
-}
-
 void ShardClock::Follow(const raft::Log& log, uint64_t applied, raft::Term led, Instant now) {
   MutexLock lock(mutex_);
   if (base_.term == log.last_term() && base_.index == log.last_index() && base_.time >= applied) return;
@@ -61,12 +56,6 @@ Duration ShardClock::Merge(const ClockReading& reading, Instant now) {
     Set(reading.time, uptime);
   }
   return absl::Milliseconds(std::max(base_.time, before) - before);
-}
-
-void ShardClock::SkipLag(Instant now) {
-  MutexLock lock(mutex_);
-  const uint64_t node_time = node_clock_->Now(now);
-  Advance(node_time, node_clock_->Uptime(now));
 }
 
 void ShardClock::Set(uint64_t time, Duration uptime) {

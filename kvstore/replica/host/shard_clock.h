@@ -32,11 +32,7 @@ struct ClockReading {
   // proper reading or stamp arrives, or the replica leads.
   bool provisional = false;
 
-  // Release 0.2 has one clock for all shards, whatever their logs. These readings stand for it: that of its leader in
-  // `term`, and the one that it left in a data directory.
-  static ClockReading OfLegacyLeader(raft::Term term, uint64_t time) {
-    return {term, raft::LogIndex(UINT64_MAX), time};
-  }
+  // The reading in a directory of release 0.2, which stores one clock for all shards, whatever their logs.
   static ClockReading OfLegacyDirectory(uint64_t time) { return {kAnyTerm, raft::LogIndex(UINT64_MAX), time, true}; }
   static constexpr raft::Term kAnyTerm{UINT64_MAX};
 
@@ -54,16 +50,12 @@ class ShardClock {
 
   ClockReading Read(Instant now) const;
   uint64_t Now(Instant now) const { return Read(now).time; }
-  // How far this clock is behind the one that release 0.2 would use.
-  uint64_t Lag(Instant now) const;
 
   // To be called after the log has changed, before the next stamp or Merge. `applied` is the stamp that the state has
   // reached. `led` is the term that this replica leads, or 0: the entries of that term were stamped by this clock.
   void Follow(const raft::Log& log, uint64_t applied, raft::Term led, Instant now);
   // Advances to a peer's reading, if that is valid for the log here. Returns by how much.
   Duration Merge(const ClockReading& reading, Instant now);
-  // Removes the lag. This breaks the invariant, so the caller must know that no deadline depends on it.
-  void SkipLag(Instant now);
 
  private:
   // Sets the time that the clock shows at `uptime`.

@@ -50,9 +50,6 @@ TEST_F(ShardClockTest, CountsFromTheLastStampEvenIfThatIsLower) {
 TEST_F(ShardClockTest, IgnoresJumpsOfTheNodeClock) {
   node_->AtLeast(61'000, now_);
   EXPECT_EQ(After(10), 1010);
-  EXPECT_EQ(clock_.Lag(now_), 60'000);
-  clock_.SkipLag(now_);
-  EXPECT_EQ(After(0), 61'010);
 }
 
 TEST_F(ShardClockTest, MergesOnlyReadingsThatCoverTheWholeLog) {
@@ -60,14 +57,12 @@ TEST_F(ShardClockTest, MergesOnlyReadingsThatCoverTheWholeLog) {
   Append(2, 1000);
   for (const ClockReading& invalid :
        {ClockReading{Term(2), LogIndex(2), 9000}, ClockReading{Term(1), LogIndex(7), 9000},
-        ClockReading{Term(3), LogIndex(7), 9000}, ClockReading::OfLegacyLeader(Term(1), 9000)}) {
+        ClockReading{Term(3), LogIndex(7), 9000}}) {
     clock_.Merge(invalid, now_);
     EXPECT_EQ(After(0), 1000);
   }
   clock_.Merge({Term(2), LogIndex(3), 2000}, now_);
   EXPECT_EQ(After(0), 2000);
-  clock_.Merge(ClockReading::OfLegacyLeader(Term(2), 3000), now_);
-  EXPECT_EQ(After(0), 3000);
 }
 
 TEST_F(ShardClockTest, RoundingNeitherLosesNorGainsTime) {

@@ -18,7 +18,7 @@ bool HistoryTrimmer::Tick(raft::Raft& raft, const HistoryExtent& history, Instan
 }
 
 bool HistoryTrimmer::IsWanted(const raft::Raft& raft, Instant now) const {
-  if (host_.beats == nullptr || host_.map->cluster_version < kHistoryTrimVersion) return false;
+  if (host_.beats == nullptr) return false;
   const std::shared_ptr<const NodeSpace> own = host_.beats->own_space();
   if (own == nullptr) return false;
   if (own->excess_history.contains(shard_)) return true;

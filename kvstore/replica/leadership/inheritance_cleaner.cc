@@ -7,7 +7,7 @@
 namespace troupe::replica {
 
 bool InheritanceCleaner::Tick(raft::Raft& raft, const AppliedPoint& applied, Instant now) {
-  if (!NeedsCleanup(applied) || host_.map->cluster_version < kInheritanceCleanupVersion) return false;
+  if (!NeedsCleanup(applied)) return false;
   if (last_step_.term == raft.term() && applied.point.index < last_step_.index) return false;
   const raft::Proposed proposed = raft.Propose(EncodeCleanInheritance(host_.shard_clock->Now(now)));
   if (proposed.refusal != raft::Refusal::kNone) return false;

@@ -53,12 +53,6 @@ bool LeaderTransfer::IsPlanned(const raft::Raft& raft, const DesiredPlacement& d
           Successor(raft, desired, TransferReason::kDrained, now) != raft::kNobody);
 }
 
-bool LeaderTransfer::IsBetterCandidate(const raft::Raft& raft, const raft::Message& request, Instant now) const {
-  if (request.kind != raft::MessageKind::kPreVote || request.term <= raft.term() || stopping_) return false;
-  return raft.configuration().IsVoter(raft.options().id) && raft.log().Matches(request.index, request.log_term) &&
-         peers_.ShortensTtls(request.from, now);
-}
-
 bool LeaderTransfer::PrefersAnother(const raft::Raft& raft, const DesiredPlacement& desired, Instant now) const {
   const raft::ReplicaId preferred = desired.leader;
   return preferred != raft.options().id && raft.configuration().IsVoter(preferred) && desired.Wants(preferred) &&
@@ -66,8 +60,7 @@ bool LeaderTransfer::PrefersAnother(const raft::Raft& raft, const DesiredPlaceme
 }
 
 void LeaderTransfer::TickPreferred(raft::Raft& raft, const DesiredPlacement& desired, Instant now) {
-  const bool ready = PrefersAnother(raft, desired, now) && !peers_.ShortensTtls(desired.leader, now) &&
-                     peers_.IsCaughtUp(raft, desired.leader, now);
+  const bool ready = PrefersAnother(raft, desired, now) && peers_.IsCaughtUp(raft, desired.leader, now);
   preferred_ready_ticks_ = ready ? preferred_ready_ticks_ + 1 : 0;
   if (preferred_ready_ticks_ < kPreferredReadyTicks + shard_ % 64) return;
   // A replica whose disk hangs looks caught up, but lacks the last entries.

@@ -25,8 +25,6 @@ class LeaderTransfer {
   bool stopping() const { return stopping_; }
   // Whether a leader is waiting to hand over, and so must keep ticking.
   bool IsPlanned(const raft::Raft& raft, const DesiredPlacement& desired, Instant now) const;
-  // Whether to ignore a pre-vote from a replica that would shorten TTLs, because this one can win instead.
-  bool IsBetterCandidate(const raft::Raft& raft, const raft::Message& request, Instant now) const;
 
  private:
   bool PrefersAnother(const raft::Raft& raft, const DesiredPlacement& desired, Instant now) const;

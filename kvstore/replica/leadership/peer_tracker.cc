@@ -33,12 +33,12 @@ void PeerTracker::Tick(const raft::Raft& raft) {
 
 void PeerTracker::OnWake(const raft::Raft& raft) {
   quiescent_ = false;
-  for (const auto& [peer, progress] : raft.progress()) peers_[peer].last_message = ticks_;
+  for (const auto& [peer, progress] : raft.progress()) last_messages_[peer] = ticks_;
 }
 
 bool PeerTracker::SentWithin(raft::ReplicaId peer, uint64_t ticks) const {
-  const auto found = peers_.find(peer);
-  return found != peers_.end() && ticks_ - found->second.last_message <= ticks;
+  const auto found = last_messages_.find(peer);
+  return found != last_messages_.end() && ticks_ - found->second <= ticks;
 }
 
 bool PeerTracker::IsVouchedFor(raft::ReplicaId peer, Instant now) const {
@@ -68,11 +68,6 @@ bool PeerTracker::IsFit(const raft::Raft& raft, raft::ReplicaId member, Instant 
   return NodeNews(raft, member, now).fit();
 }
 
-bool PeerTracker::ShortensTtls(raft::ReplicaId peer, Instant now) const {
-  const auto found = peers_.find(peer);
-  return found != peers_.end() && found->second.legacy_clock && host_.shard_clock->Lag(now) > kClocksDiffer;
-}
-
 GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now) const {
   GroupStatus group{.leader = raft.options().id};
   const auto add = [&](raft::ReplicaId id, bool voter) {
@@ -88,7 +83,6 @@ GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now) const {
                              .responsive = self || IsResponsive(id, now),
                              .caught_up = self || IsCaughtUp(raft, id, now),
                              .fit = IsFit(raft, id, now),
-                             .shortens_ttls = ShortensTtls(id, now),
                              .lags = lags,
                              .needs_snapshot = needs_snapshot,
                              .waits_for_space = space != nullptr && space->WaitingTransferOf(shard_) != nullptr});

@@ -21,7 +21,7 @@ class PeerTracker {
 
   void Tick(const raft::Raft& raft);
   uint64_t ticks() const { return ticks_; }
-  void OnMessage(raft::ReplicaId from, bool legacy_clock) { peers_[from] = {ticks_, legacy_clock}; }
+  void OnMessage(raft::ReplicaId from) { last_messages_[from] = ticks_; }
   // While the shard is quiescent, a peer's silence means nothing.
   void OnQuiesce() { quiescent_ = true; }
   void OnWake(const raft::Raft& raft);
@@ -30,10 +30,9 @@ class PeerTracker {
   // Whether the heartbeats of the peer's node stand in for its own messages.
   bool IsVouchedFor(raft::ReplicaId peer, Instant now) const;
   bool IsResponsive(raft::ReplicaId peer, Instant now) const;
-  // MemberStatus explains these three.
+  // MemberStatus explains these two.
   bool IsCaughtUp(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const;
   bool IsFit(const raft::Raft& raft, raft::ReplicaId member, Instant now) const;
-  bool ShortensTtls(raft::ReplicaId peer, Instant now) const;
 
   // Only a leader may call these.
   GroupStatus Group(const raft::Raft& raft, Instant now) const;
@@ -42,11 +41,6 @@ class PeerTracker {
   std::vector<CopyState> Report(const raft::Raft& raft, Instant now) const;
 
  private:
-  struct Peer {
-    uint64_t last_message = 0;  // a tick
-    bool legacy_clock = false;  // it runs release 0.2
-  };
-
   Beats::DiskNews NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const;
 
   const ShardId shard_;
@@ -54,7 +48,7 @@ class PeerTracker {
   uint64_t ticks_ = 0;
   bool quiescent_ = false;
   std::vector<raft::LogIndex> recent_ends_;  // a leader's last index at each of the latest ticks, the oldest first
-  std::map<raft::ReplicaId, Peer> peers_;
+  std::map<raft::ReplicaId, uint64_t> last_messages_;  // the tick of each peer's last message
 };
 
 }  // namespace troupe::replica

@@ -120,12 +120,7 @@ absl::StatusOr<RaftFrameContent> DecodeRaftFrame(const std::string& cluster_id, 
     if (!message.ok()) return message.status();
     RaftMessages& of_shard = content.messages[static_cast<ShardId>(from.shard())];
     of_shard.clock = frame.clock();
-    of_shard.legacy_clock = !frame.uses_shard_clocks();
-    if (from.has_shard_clock()) {
-      of_shard.shard_clock = DecodeReading(from.shard_clock());
-    } else if (of_shard.legacy_clock && message->kind == raft::MessageKind::kHeartbeat) {
-      of_shard.shard_clock = ClockReading::OfLegacyLeader(message->term, frame.clock());
-    }
+    if (from.has_shard_clock()) of_shard.shard_clock = DecodeReading(from.shard_clock());
     of_shard.messages.push_back(*std::move(message));
   }
   return content;

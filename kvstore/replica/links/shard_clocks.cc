@@ -9,7 +9,8 @@
 namespace troupe {
 namespace {
 
-// In milliseconds, more than a power failure can lose. An older checkpoint means that release 0.2 has run since.
+// In milliseconds, more than a power failure can lose. A directory has an older checkpoint, or none, if
+// release 0.2 has written it last.
 constexpr uint64_t kMaxCheckpointAge = 90'000;
 
 }  // namespace

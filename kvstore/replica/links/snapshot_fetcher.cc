@@ -160,7 +160,7 @@ void SnapshotFetcher::Discard(ShardId shard, StateId state, Context& context) {
   replica::DropState(disk_, state, context);
 }
 
-// The sender's release may not report sizes. Without what was learned here, the same transfer would begin again.
+// The shard's size may not have been reported. Without what was learned here, the same transfer would begin again.
 void SnapshotFetcher::GiveUpForSpace(StateId state, Fetch& fetch, Context& context) {
   const ShardId shard = fetch.what.shard;
   const bool unreported = fetch.what.bytes == 0;

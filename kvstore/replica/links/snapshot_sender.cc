@@ -53,13 +53,9 @@ class SnapshotSender::PieceReader {
         piece_bytes_(std::clamp<uint64_t>(rate / kMinPiecesPerSecond, 1, Snapshots::kPieceBytes)) {}
 
   absl::StatusOr<Frame> Read(const Frame& request, size_t window_bytes) {
-    // Releases up to 0.4 name no window, and always hash pieces of the full size.
-    const bool pipelined = request.window_bytes() > 0;
-    const size_t bytes = request.has_piece_hash() && !pipelined ? Snapshots::kPieceBytes : piece_bytes_;
-    absl::StatusOr<StateView::Piece> piece = view_->Read(request.from(), bytes);
-    const bool same = piece.ok() && request.has_piece_hash() && HashOfPiece(*piece) == request.piece_hash();
-    if (piece.ok() && !same && bytes != piece_bytes_) piece = view_->Read(request.from(), piece_bytes_);
+    absl::StatusOr<StateView::Piece> piece = view_->Read(request.from(), piece_bytes_);
     if (!piece.ok()) return piece.status();
+    const bool same = request.has_piece_hash() && HashOfPiece(*piece) == request.piece_hash();
     share_.reset();
     if (!furthest_.has_value() || request.from() > *furthest_) {
       furthest_ = request.from();
@@ -73,7 +69,7 @@ class SnapshotSender::PieceReader {
     response.set_applied(EncodeApplied(view_->applied()));
     response.set_layout(view_->layout().boundary());
     if (request.from().empty()) response.set_stored_bytes(size_.bytes);
-    if (pipelined) Announce(window_bytes, response);
+    Announce(window_bytes, response);
     return response;
   }
 
@@ -143,7 +139,7 @@ void SnapshotSender::Open(const Key& key, const Frame& request, Context& context
     if (!reader.ok()) return ReadFailed(key, request, {state, reader.status()}, context);
     // Without anything in it, the log alone is enough. The receiver asks again.
     if ((**reader).applied().point.index == raft::LogIndex()) return;
-    // The receiver may be of a release that cannot continue in the middle of an entry.
+    // A snapshot is of a whole entry, and the next request will find this one applied.
     if ((**reader).applied().partial_requests > 0) return;
     // A request that came twice has opened two views. All pieces must come from one of them.
     if (Find(key, request.fetch()) == nullptr) {

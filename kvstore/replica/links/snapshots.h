@@ -6,8 +6,7 @@
 // own.
 //
 // Each piece announces where further ones begin, as far ahead as the memory of both nodes allows, so the receiver can
-// request many at once. Releases up to 0.4 neither ask for announcements nor make any: with them, one piece is in
-// flight.
+// request many at once.
 //
 // When either node ends in the midst of this, what has come stays. The next fetch goes on with it: for each piece the
 // taking node gives the hash of what it has there, and pieces that are still the same are not sent again.
@@ -76,7 +75,7 @@ class Snapshots : public Actor<Snapshots> {
   static constexpr size_t kMaxFetches = 4;
   static constexpr size_t kMaxViews = 16;
   static constexpr Duration kPatience = absl::Seconds(10);
-  // No piece begins at this place, so release 0.2 ignores such a frame.
+  // Stands for the place in a frame without a piece. No piece begins there.
   static constexpr char kKeepalive[] = "?";
 
   Snapshots(Cluster* cluster, Transport* transport, Disk disk, SnapshotLimits limits, Random random);

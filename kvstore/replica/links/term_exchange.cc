@@ -5,16 +5,12 @@
 #include <utility>
 #include <variant>
 
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/replica/links/raft_frame.h"
 #include "kvstore/replica/links/raft_links.h"
 
 namespace troupe {
 
-void TermExchange::SetClusterVersion(uint32_t version) { enabled_ = version >= kTransactionsVersion; }
-
 std::optional<Future<raft::LogIndex>> TermExchange::Begin(ReadQuorum quorum) {
-  if (!enabled_) return std::nullopt;
   std::optional<Future<raft::LogIndex>> confirmed = rounds_.Begin(std::move(quorum));
   cluster_.system().executor().AtEndOfTurn(shared_from_this());
   return confirmed;

@@ -30,8 +30,6 @@ class TermExchange final : public EndOfTurnHook, public std::enable_shared_from_
         rounds_(random.Next()) {}
 
   const std::shared_ptr<TermTable>& table() const { return table_; }
-  // Nodes of release 0.3 know no term frames, so no round begins before an upgrade is finalized.
-  void SetClusterVersion(uint32_t version);
 
   // As ReadRounds::Begin. The rounds of a worker's batch share their requests.
   std::optional<Future<raft::LogIndex>> Begin(ReadQuorum quorum);
@@ -49,7 +47,6 @@ class TermExchange final : public EndOfTurnHook, public std::enable_shared_from_
   Transport& transport_;
   const std::shared_ptr<TermTable> table_;
   ReadRounds rounds_;
-  std::atomic<bool> enabled_ = false;
   std::atomic<bool> timer_started_ = false;
 };
 

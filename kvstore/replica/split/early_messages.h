@@ -19,7 +19,7 @@ class EarlyMessages {
       bytes_ += sizeof(message);
       for (const auto& entry : message.entries) bytes_ += entry->bytes();
     }
-    batch.place = nullptr;
+    batch.charge = nullptr;
     if (bytes_ <= kMaxBytes && !batch.messages.empty()) batches_.push_back(std::move(batch));
   }
   std::vector<RaftMessages> Take() { return std::exchange(batches_, {}); }

@@ -5,12 +5,6 @@
 #include "kvstore/replica/commands/command.h"
 
 namespace troupe::replica {
-namespace {
-
-// Deduplication records outlive the retry window by several times as many milliseconds.
-constexpr uint64_t kLagThatRetriesTolerate = 5000;
-
-}  // namespace
 
 void ExpiryScheduler::Reset(uint64_t next) {
   next_ = 0;
@@ -56,16 +50,6 @@ bool ExpiryScheduler::Propose(std::vector<Expiry>& earliest, raft::Raft& raft, I
   last_proposal_ = proposed;
   deleted_before_ = next_;
   return true;
-}
-
-void ExpiryScheduler::SkipClockLagIfHarmless(const raft::Raft& raft, Instant now) const {
-  const bool may_have_ttls = next_ != 0 || scanning_ || state_.applied_index() != raft.log().last_index();
-  const bool has_deadlines = may_have_ttls || state_.applied().has_stamped_rows || state_.locks().intents() > 0;
-  if (raft.role() != raft::Role::kLeader || has_deadlines) return;
-  ShardClock& clock = *host_.shard_clock;
-  const bool may_get_retries =
-      state_.remembers_requests() && clock.Now(now) <= state_.applied().clock + AnsweredRequests::kKept;
-  if (!may_get_retries || clock.Lag(now) <= kLagThatRetriesTolerate) clock.SkipLag(now);
 }
 
 }  // namespace troupe::replica

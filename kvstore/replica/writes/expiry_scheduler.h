@@ -41,10 +41,6 @@ class ExpiryScheduler {
         });
   }
 
-  // Lets the shard's clock catch up with the cluster's while no deadline depends on it. Release 0.2 would skip the lag
-  // whenever it takes over, and so shorten the TTLs that are pending then.
-  void SkipClockLagIfHarmless(const raft::Raft& raft, Instant now) const;
-
   // No key expires before this time of the shard's clock. It is 0 if no key has a TTL.
   uint64_t next() const { return next_; }
 

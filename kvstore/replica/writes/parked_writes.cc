@@ -19,9 +19,6 @@ constexpr Duration kAskAgainAfter = absl::Milliseconds(250);
 // The LockWaiter::position of a Lock that waits behind no other waiter.
 constexpr size_t kFrontOfLockQueue = 1;
 
-// A Lock without an age, as coordinators send it before cluster version 12. It cannot be asked to yield.
-bool IsLegacyLock(const WriteKeys& request) { return request.part != nullptr && !request.HasAge(); }
-
 }  // namespace
 
 void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now) {
@@ -87,10 +84,6 @@ void ParkedWrites::Park(const Entry& waiter, Instant now) {
   if (Invariants::enabled()) {
     CHECK(waiter->request.part == nullptr || waiter->request.Is(TxnPart::Phase::kLock)) << "an end never waits";
   }
-  if (IsLegacyLock(waiter->request)) {
-    if (draining_) return Dismiss(waiter, OnlyProgress(TxnProgress::kBusy));
-    if (!waiter->request.part->waits) return Dismiss(waiter, OnlyProgress(TxnProgress::kConflict));
-  }
   if (CannotExpectTurn(*waiter, now)) return Dismiss(waiter, ContendedError(shard_));
   if (host_.tracer != nullptr) waiter->span = host_.tracer->Start(waiter->request.traceparent, "txn.wait");
   queue_.Insert(waiter);
@@ -149,10 +142,8 @@ bool ParkedWrites::MustWait(const Entry& waiter, Instant now) {
   waiter->position = kFrontOfLockQueue;
   // If younger Locks took the space as it became free, small intents could keep a large one out forever.
   if (const Entry first = lacks_space_.lock(); first != nullptr && WaitQueue::OldestFirst()(first, waiter)) return true;
-  // A drain ends only when no intent is left, so new Locks could prolong it forever. The wait for space relies on
-  // holders that yield, which none does before cluster version 12. So a Lock without an age passes, and gets kBusy from
-  // the state machine if its intent does not fit.
-  return draining_ || WaitsForHolders(waiter, now) || (request.HasAge() && WaitsForSpace(waiter));
+  // A drain ends only when no intent is left, so new Locks could prolong it forever.
+  return draining_ || WaitsForHolders(waiter, now) || WaitsForSpace(waiter);
 }
 
 bool ParkedWrites::WaitsForHolders(const Entry& waiter, Instant now) {
@@ -191,6 +182,7 @@ bool ParkedWrites::WaitsForSpace(const Entry& lock) {
 
 void ParkedWrites::AskToYield(const Intent& holder) {
   const TxnPart& part = *holder.lock.part;
+  // An intent that was stored below cluster version 12 has no age, and no coordinator to ask. Its resolver ends it.
   if (host_.listener == nullptr || !holder.lock.HasAge()) return;
   if (asked_.insert(part.attempt).second) host_.listener->OnYieldWanted({part.attempt, part.age.coordinator});
 }
@@ -277,8 +269,6 @@ void ParkedWrites::Tick(Instant now) {
   const auto is_late = [now](const LockWaiter& each) { return !each.reply.awaited() || now >= each.gives_up; };
   PromoteOverdue(now);
   RefuseBacklog(now);
-  DismissIf([&](const LockWaiter& each) { return is_late(each) && IsLegacyLock(each.request); },
-            OnlyProgress(TxnProgress::kBusy));
   DismissIf(is_late, LockedError(shard_));
 }
 
@@ -342,8 +332,6 @@ void ParkedWrites::RejectAll(const absl::Status& error) {
 void ParkedWrites::set_draining(bool draining) {
   draining_ = draining;
   claims_->changed = true;
-  if (draining)
-    DismissIf([](const LockWaiter& each) { return IsLegacyLock(each.request); }, OnlyProgress(TxnProgress::kBusy));
 }
 
 void ParkedWrites::CheckInvariants() const {
@@ -354,7 +342,6 @@ void ParkedWrites::CheckInvariants() const {
   if (will_wake || size() > Invariants::kMaxRecounted) return;
   for (const Entry& waiter : queue_.entries()) {
     const WriteKeys& request = waiter->request;
-    CHECK(!draining_ || !IsLegacyLock(request)) << "a Lock without an age does not wait for a drain";
     const bool awaits_turn =
         request.part != nullptr && (!waiter->behind.expired() || !lacks_space_.expired() || draining_);
     CHECK(awaits_turn || locks_.Blocks(request) || IsClaimed(request)) << "each waiter has a blocker";

@@ -54,7 +54,7 @@ class ParkedWrites {
   void AskToYield(const Intent& holder);
   void RejectAll(const absl::Status& error);
 
-  // While it is set, all holders are asked to yield, and no new Lock passes. Locks without an age get kBusy.
+  // While it is set, all holders are asked to yield, and no new Lock passes.
   void set_draining(bool draining);
   // Whether no Lock is on its way through the log.
   bool has_no_claims() const { return claims_->locking.empty(); }

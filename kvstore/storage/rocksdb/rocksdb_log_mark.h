@@ -41,7 +41,7 @@ class LogMark {
 
   absl::Status SetRound(uint64_t round);
   absl::Status SetClock(uint64_t clock);
-  // The trailer follows the two places, where release 0.2 does not look: size, checksum, then the caller's bytes.
+  // The trailer follows the two places, and a file of format 5 may lack it: size, checksum, then the caller's bytes.
   // Reading gives none if there is no trailer, and an empty string if it is damaged.
   std::optional<std::string> ReadTrailer() const;
   absl::Status WriteTrailer(const std::string& content);

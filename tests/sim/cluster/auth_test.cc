@@ -227,15 +227,5 @@ TEST_F(AuthTest, TheNextChangePrunesExpiredTokens) {
   EXPECT_EQ(alice.tokens(0).id(), kept.token().id());
 }
 
-TEST_F(AuthTest, BeforeAnUpgradeIsFinalizedThereIsOnlyTheAdministrator) {
-  cluster_.founding_format = kScaleOutVersion;
-  Start();
-  const absl::Status status = Await(AddUser("n2", "alice")).status();
-  EXPECT_EQ(status.code(), Code::kFailedPrecondition);
-  EXPECT_THAT(std::string(status.message()), HasSubstr("upgrade finalize"));
-  EXPECT_EQ(Users(), std::set<std::string>{"admin"});
-  EXPECT_EQ(Policy("n2").status(), absl::OkStatus());
-}
-
 }  // namespace
 }  // namespace troupe::sim

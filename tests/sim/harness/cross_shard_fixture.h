@@ -101,9 +101,9 @@ class CrossShardFixture : public ClusterFixture {
         .home = Shard(0), .fence_version = row.record.value_or(Record()).version, .random = {0, ++attempts_}}
         .Name();
   }
-  Future<Outcomes> SendLock(const std::string& attempt, WriteKey step, bool waits = false) {
+  Future<Outcomes> SendLock(const std::string& attempt, WriteKey step) {
     const ShardId shard = RouterOn("n1").map().ShardOf(step.key);
-    const auto part = std::make_shared<TxnPart>(TxnPart{.attempt = attempt, .waits = waits});
+    const auto part = std::make_shared<TxnPart>(TxnPart{.attempt = attempt});
     return RouterOn("n1").WritePart(shard, {.writes = {std::move(step)}, .all_or_none = true, .part = part}, kTimeout);
   }
   void Lock(const std::string& attempt, WriteKey step) {

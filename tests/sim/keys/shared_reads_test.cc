@@ -100,13 +100,5 @@ TEST_F(SharedReadsTest, AFrozenLeaderReadsNoOldValueWhenItResumes) {
   EXPECT_TRUE(Eventually([&] { return cluster_.Get(leader, "key0") == "new"; }));
 }
 
-TEST_F(SharedReadsTest, NoTermFrameIsSentBeforeAnUpgradeIsFinalized) {
-  cluster_.founding_format = kActorsVersion;
-  StartAndFill();
-  ReadAll("n2", "old");
-  EXPECT_EQ(term_frames_, 0);
-  EXPECT_GT(shard_messages_, kKeys);
-}
-
 }  // namespace
 }  // namespace troupe::sim

@@ -138,16 +138,6 @@ TEST_F(CrossShardTest, TheKeysOfAnAtomicReadFitInOnePage) {
   EXPECT_THAT(std::string(refused.message()), HasSubstr("the keys have 2097153 bytes"));
 }
 
-TEST_F(CrossShardTest, AllWaitsForTheClusterVersion) {
-  cluster_.founding_format = kActorsVersion;
-  StartOne();
-  EXPECT_EQ(Txn(Transfer(1)).status().code(), StatusCode::kFailedPrecondition);
-  EXPECT_EQ(End(Begin(&KvService::BatchGet, "atomic: true keys: 'k'")).status().code(),
-            StatusCode::kFailedPrecondition);
-  EXPECT_EQ(End(Begin(&KvService::List, "range { reverse: true }")).status().code(), StatusCode::kFailedPrecondition);
-  EXPECT_EQ(Scan(Parse<kv::v1::ScanRequest>("snapshot: true")).status().code(), StatusCode::kFailedPrecondition);
-}
-
 TEST_F(CrossShardTest, ALeaseDeletesTheKeysOfAllShards) {
   StartOne();
   LeaseService& leases = cluster_.node("n1")->leases();
@@ -281,7 +271,7 @@ TEST_F(CrossShardTest, LinearizableReadsWaitForTheLocksThatCoverThem) {
   EXPECT_EQ(End(Begin(&KvService::List, "range { to_key: '$b' }")).value().entries_size(), 0);
   Run(Milliseconds(100));
   EXPECT_FALSE(get->has_value() || list->has_value());
-  Future<Outcomes> later = SendLock(NewAttempt(), {b_, "later"}, /*waits=*/true);
+  Future<Outcomes> later = SendLock(NewAttempt(), {b_, "later"});
   Do(Phase::kFinish, attempt, Shard(1));
   Run(Milliseconds(20));
   ASSERT_TRUE(get->has_value() && list->has_value());
@@ -295,7 +285,6 @@ TEST_F(CrossShardTest, WritesWaitInOrderWithoutLogEntriesAndCannotKeepOutAFinish
   StartOne();
   const std::string attempt = NewAttempt();
   Lock(attempt, {b_, "0"});
-  EXPECT_EQ(Await(SendLock(NewAttempt(), {b_, "parallel"})).value().at(0).progress, TxnProgress::kConflict);
   const uint64_t entries = Await(RouterOn("n1").Mark(Shard(1), kTimeout)).value();
   std::vector<Pending<kv::v1::IncrementResponse>> waiting;
   waiting.reserve(kMaxWaitingWrites);
@@ -452,7 +441,12 @@ TEST_F(CrossShardTest, ABarrierLapsesAndThenCannotBeResumed) {
   using Kind = BarrierStep::Kind;
   StartOne();
   ASSERT_EQ(Barrier(Kind::kDrain, 1), absl::OkStatus());
-  EXPECT_EQ(Await(SendLock(NewAttempt(), {b_, "v"})).value().at(0).progress, TxnProgress::kBusy);
+  const std::string attempt = NewAttempt();
+  Future<Outcomes> lock = SendLock(attempt, {b_, "v"});
+  Run(Milliseconds(20));
+  EXPECT_EQ(StateOf(Shard(1)).lock_waiters, 1U);
+  ASSERT_TRUE(Await(Send(Phase::kRelease, attempt, Shard(1))).ok());
+  EXPECT_EQ(Await(std::move(lock)).value().at(0).progress, TxnProgress::kBusy);
   EXPECT_EQ(Barrier(Kind::kDrain, 2).code(), StatusCode::kResourceExhausted);
   ASSERT_EQ(Barrier(Kind::kHold, 1), absl::OkStatus());
   const auto set = Begin(&KvService::Set, "key: '$b'");

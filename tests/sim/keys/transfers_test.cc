@@ -56,7 +56,6 @@ class TransferTrial {
     cluster_.joins_any_node = true;
     cluster_.slow_disks = seed % 2 == 0;
     if (seed % 3 == 0) cluster_.SetRoundTrip(Milliseconds(10));
-    if (seed % 5 == 0) cluster_.founding_format = kTransactionsVersion;
     for (int i = 0; i < kAccounts; ++i) everything_.add_keys(Account(i));
     for (int i = 0; i < kClients; ++i) everything_.add_keys(Counter(i));
     everything_.set_atomic(true);

@@ -95,9 +95,25 @@ class LayoutTest : public ClusterFixture {
     return values;
   }
 
-  void Finalize() {
-    ASSERT_TRUE(Eventually(
-        [&] { return Call(cluster_.node("n1")->placement_service(), &PlacementService::FinalizeUpgrade, {}).ok(); }));
+  // Restarts the nodes with their keys in the layout of a directory below format 9.
+  void RestartInOldLayout(const std::vector<std::string>& nodes) {
+    cluster_.simulator().RunFor(absl::Seconds(3));
+    for (const std::string& node : nodes) {
+      ASSERT_TRUE(cluster_.open_disk(node).states.Flush().ok());
+      cluster_.Kill(node);
+    }
+    cluster_.on_open = [](const std::string&, const Disk& disk) {
+      const StateId state = disk.logs.Copies().at(0).state;
+      StateChange all{.applied = disk.states.Applied(state).value(), .layout = RowLayout()};
+      StateView::Piece rows = disk.states.OpenView(state).value()->Read("", SIZE_MAX).value();
+      all.answers = std::move(rows.answers);
+      for (KeyRecord& row : rows.records) {
+        all.writes.push_back({row.key, std::move(row.record.value), row.record.version, row.record.expires, row.kind});
+      }
+      ASSERT_TRUE(disk.states.Drop(state).ok() && disk.states.Apply(state, all).ok() && disk.states.Flush().ok());
+    };
+    for (const std::string& node : nodes) cluster_.Start(node);
+    cluster_.on_open = nullptr;
   }
 
   // Reads each node's own rows, by key and in a scan.
@@ -163,12 +179,11 @@ class ConversionTest : public LayoutTest, public ::testing::WithParamInterface<u
 };
 
 TEST_P(ConversionTest, LosesNoWriteUnderCrashes) {
-  cluster_.founding_format = kCoordinationVersion;
   StartThree();
   for (uint64_t first = 0; first < 300; first += 50) Write("n1", first, 50, 16 << 10);
-  cluster_.simulator().RunFor(absl::Seconds(3));
-  for (size_t node = 0; node < 3; ++node) ASSERT_EQ(LayoutOn(node), RowLayout()) << "before the upgrade is finalized";
-  Finalize();
+  for (size_t node = 0; node < 3; ++node) ASSERT_TRUE(LayoutOn(node).ordered()) << "a new replica needs no conversion";
+  RestartInOldLayout({"n1", "n2", "n3"});
+  for (size_t node = 0; node < 3; ++node) ASSERT_EQ(LayoutOn(node), RowLayout());
   int crashes = 0, writes_during = 0;
   for (int round = 0; round < 2000 && !AllAreConverted(); ++round) {
     const size_t node = random_.Below(3);
@@ -192,10 +207,13 @@ TEST_P(ConversionTest, LosesNoWriteUnderCrashes) {
 INSTANTIATE_TEST_SUITE_P(Seeds, ConversionTest, ::testing::Range<uint64_t>(1, 5));
 
 TEST_F(LayoutTest, ASnapshotResumesAfterItsSenderWasConverted) {
-  cluster_.founding_format = kCoordinationVersion;
   LeaveThirdBehind();
+  // Nothing is converted on a disk that is low on space.
+  cluster_.disk_rooms = {{"n1", DiskRoom::kLow}, {"n2", DiskRoom::kLow}};
+  RestartInOldLayout({"n1", "n2"});
   InterruptSnapshotAfter(100);
-  Finalize();
+  ASSERT_FALSE(LayoutOn(0).ordered() || LayoutOn(1).ordered());
+  cluster_.disk_rooms.clear();
   FlushAndKillThird();
   ASSERT_TRUE(Eventually([&] { return LayoutOn(0).ordered() && LayoutOn(1).ordered(); }));
   Write("n1", 0, 150, std::nullopt);

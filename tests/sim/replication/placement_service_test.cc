@@ -212,24 +212,5 @@ TEST_F(PlacementServiceTest, FinalizingANewClusterChangesNothing) {
   EXPECT_EQ(Report().epoch(), epoch);
 }
 
-TEST_F(PlacementServiceTest, AnIncrementWithATtlNeedsTheClusterVersion) {
-  KvService& kv = cluster_.node("n2")->kv();
-  kv::v1::IncrementRequest increment;
-  increment.set_key("hits");
-  increment.set_ttl_ms(UINT64_MAX);
-  EXPECT_TRUE(absl::IsInvalidArgument(Call(kv, &KvService::Increment, increment).status()));
-  increment.set_ttl_ms(2000);
-  ASSERT_EQ(Call(kv, &KvService::Increment, increment).status(), absl::OkStatus());
-  EXPECT_EQ(cluster_.Get("n1", "hits"), "0");
-  cluster_.simulator().RunFor(absl::Seconds(3));
-  EXPECT_EQ(cluster_.Get("n1", "hits"), "<NOT_FOUND>");
-
-  ClusterMap old = kv.router().routes().map();
-  old.version = kOldestClusterVersion;
-  kv.router().routes().SetMap(old);
-  EXPECT_THAT(Call(kv, &KvService::Increment, increment).status(),
-              FailsWith(absl::StatusCode::kFailedPrecondition, "troupe upgrade finalize"));
-}
-
 }  // namespace
 }  // namespace troupe::sim

@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/leases/lease_listing.h"
 #include "kvstore/leases/lease_rows.h"
 #include "kvstore/leases/lease_service.h"
@@ -313,23 +312,7 @@ TEST_P(SplitCoordinationTest, RevokingALeaseWritesNoMoreAfterSplits) {
   EXPECT_EQ(CountRows(SystemKind::kNone) + CountRows(SystemKind::kLease), 0U);
 }
 
-// Its shards split as those of release 0.6 do, without a cleanup.
-class SplitBeforeCleanupTest : public SplitCoordinationTest {
- protected:
-  SplitBeforeCleanupTest() { cluster_.founding_format = kInheritanceCleanupVersion - 1; }
-
-  bool FinalizeUpgrade() {
-    return cluster_.Eventually([this] {
-      Pending<cluster::v1::Upgrade> upgrade;
-      cluster_.AnyNode().placement_service().FinalizeUpgrade({}, kTimeout, ActorCluster::Into(upgrade));
-      return cluster_.Await(upgrade).ok();
-    });
-  }
-};
-
-INSTANTIATE_TEST_SUITE_P(Seeds, SplitBeforeCleanupTest, ::testing::ValuesIn(SeedsToRun(1)));
-
-TEST_P(SplitBeforeCleanupTest, AResumedWatchGetsEachInheritedChangeOnce) {
+TEST_P(SplitCoordinationTest, AResumedWatchGetsEachInheritedChangeOnce) {
   TestWatcher watcher("k");
   WatchHandle handle = Watch("n1", watcher);
   ASSERT_TRUE(cluster_.Eventually([&] { return watcher.synced(); }));
@@ -341,25 +324,18 @@ TEST_P(SplitBeforeCleanupTest, AResumedWatchGetsEachInheritedChangeOnce) {
   EXPECT_THAT(watcher.Events(), SizeIs(20));
 }
 
-TEST_P(SplitBeforeCleanupTest, FinalizingCleansUpAndCachedGuardsStillAttachKeys) {
+TEST_P(SplitCoordinationTest, LeasesWithoutKeysStillAttachKeysAfterACleanup) {
   const uint64_t single = Grant(), spread = Grant(), ended = Grant();
   TestWatcher watcher("none");
   const WatchHandle handle = Watch("n1", watcher);
   ASSERT_TRUE(cluster_.Eventually([&] { return watcher.synced(); }));
   ASSERT_TRUE(PutAll("unwatched", 100, 1).ok());
   for (const uint64_t lease : {single, spread, ended}) ASSERT_TRUE(PutAll("key", 20, 1, lease).ok());
-  ASSERT_TRUE(cluster_.SplitTo(4));
-  cluster_.RunFor(absl::Seconds(5));
-  EXPECT_EQ(CountRows(SystemKind::kHistory), 4 * 160U);
-  // The node caches each lease's guard in each child, and then no lease has a key left.
+  // The node caches each lease's guard, and then no lease has a key left.
   for (const uint64_t lease : {single, spread, ended, uint64_t{0}}) ASSERT_TRUE(PutAll("unwatched", 40, 2, lease).ok());
   ASSERT_TRUE(PutAll("key", 20, 1).ok());
-  const size_t history_rows = CountRows(SystemKind::kHistory), lease_rows = CountRows(SystemKind::kLease);
-
-  ASSERT_TRUE(FinalizeUpgrade());
+  ASSERT_TRUE(cluster_.SplitTo(4));
   ASSERT_TRUE(AwaitCleanup());
-  EXPECT_LT(CountRows(SystemKind::kHistory), history_rows - 200);
-  EXPECT_EQ(CountRows(SystemKind::kLease), lease_rows - size_t{3} * 4);
 
   Attach(single, "single", 1);
   EXPECT_TRUE(PutAll("spread", 20, 1, spread).ok());

@@ -148,7 +148,11 @@ MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions
                              HasTransfer(host.report->running, shard.id);
       // A replica that cannot fit reserves nothing, so it must not keep smaller ones from moving here.
       const bool will_take_space = !has_space && !host.LacksSpaceFor(shard.id);
-      will_take_space ? host.disk.Receive(shard.bytes) : host.disk.Keep(shard.bytes);
+      if (will_take_space) {
+        host.disk.Receive(shard.bytes);
+      } else {
+        host.disk.Keep(shard.bytes);
+      }
     }
   }
 }
@@ -189,7 +193,11 @@ void MovePlanner::Repair(Shard& shard) {
         (!confirmed && (host->liveness == Liveness::kStalled || host->full)) || host->LacksSpaceFor(shard.id);
     if (!lost && !stalled) continue;
     Host* to = Destination(shard, host);
-    to != nullptr ? Move(shard, host, to, MoveReason::kRepair) : NoteShortages(shard);
+    if (to != nullptr) {
+      Move(shard, host, to, MoveReason::kRepair);
+    } else {
+      NoteShortages(shard);
+    }
   }
 }
 
@@ -210,7 +218,11 @@ void MovePlanner::Evacuate(Shard& shard) {
   for (Host* host : std::vector(shard.hosts)) {
     if (host->stores) continue;
     Host* to = Destination(shard, host);
-    to != nullptr ? Move(shard, host, to, MoveReason::kDecommission) : NoteShortages(shard);
+    if (to != nullptr) {
+      Move(shard, host, to, MoveReason::kDecommission);
+    } else {
+      NoteShortages(shard);
+    }
   }
 }
 

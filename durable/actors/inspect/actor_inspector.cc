@@ -51,9 +51,9 @@ void ActorInspector::GetActorStatus(const actor::v1::GetActorStatusRequest& requ
         absl::StrCat("wait_ms is at most ", kMaxStatusWaitMs, "; repeat the call to wait longer")));
   }
   const durable::StatusBudget& budget = runtime_.status_budget();
-  ReadReservation place =
+  ReadReservation charge =
       (request.wait_ms() > 0 ? budget.waiting_calls : budget.other_calls).TryReserve(1, &kStatusCalls);
-  if (place == nullptr) {
+  if (charge == nullptr) {
     return done(absl::ResourceExhaustedError("this node has too many status calls in flight: retry later"));
   }
   const Duration wait = absl::Milliseconds(request.wait_ms());
@@ -63,7 +63,7 @@ void ActorInspector::GetActorStatus(const actor::v1::GetActorStatusRequest& requ
   if (request.has_after_version()) bounded.set_after_version(request.after_version());
   bounded.set_wait_ms(static_cast<uint32_t>(
       absl::ToInt64Milliseconds(std::clamp(kStatusWaitShare * timeout, absl::ZeroDuration(), wait))));
-  Run(bounded, timeout, Holding<actor::v1::ActorStatus>(std::move(place), std::move(done)));
+  Run(bounded, timeout, Holding<actor::v1::ActorStatus>(std::move(charge), std::move(done)));
 }
 
 void ActorInspector::ReadEvents(const actor::v1::ReadEventsRequest& request, Duration timeout,

@@ -96,19 +96,19 @@ Task<absl::Status> AddOldestLetters(Inspection inspection, api::ActorStatus& sta
   co_return absl::OkStatus();
 }
 
-// Keeps the place until the result is destroyed, but not for long, or one stalled shard would hold up all others.
-Reply<void> HoldBriefly(const Inspection& inspection, ReadReservation place) {
+// Keeps the charge until the result is destroyed, but not for long, or one stalled shard would hold up all others.
+Reply<void> HoldBriefly(const Inspection& inspection, ReadReservation charge) {
   constexpr Duration kLongestHold = absl::Milliseconds(250);
   auto [ended, end] = MakeFuture<void>(inspection.router.executor(), inspection.Now() + kLongestHold);
-  std::move(ended).Then([place = std::move(place)](const absl::Status&) mutable { place = nullptr; });
+  std::move(ended).Then([charge = std::move(charge)](const absl::Status&) mutable { charge = nullptr; });
   return std::move(end);
 }
 
 Task<StatusReading> ReadStoredStatus(Inspection inspection, std::string name, pb::ActorActivity activity) {
-  absl::StatusOr<ReadReservation> place = co_await inspection.runtime.status_budget().reads.Reserve(
+  absl::StatusOr<ReadReservation> charge = co_await inspection.runtime.status_budget().reads.Reserve(
       StatusBudget::kBytesOfRead, inspection.router.executor(), inspection.deadline);
-  if (!place.ok()) co_return place.status();
-  const Reply<void> held = HoldBriefly(inspection, *std::move(place));
+  if (!charge.ok()) co_return charge.status();
+  const Reply<void> held = HoldBriefly(inspection, *std::move(charge));
   for (int reads = 1;; ++reads) {
     const absl::StatusOr<StoredHead> stored = co_await ReadHeadOfKnownType(inspection, name);
     if (!stored.ok()) co_return stored.status();

@@ -17,6 +17,7 @@
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/output/progress_line.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -103,9 +104,11 @@ absl::Status FinishRestore(CommandCall call, const BackupManifest& manifest, Res
 }
 
 absl::Status CheckFormatFits(const BackupManifest& manifest, const KvApi::ClusterStatus& cluster) {
-  if (manifest.format() <= BackupFormatAt(cluster.cluster_version)) return absl::OkStatus();
+  // Nodes of release 0.7 also serve below that version, where they would misread some rows of any backup.
+  const bool reads_all_rows = cluster.cluster_version >= kOldestServingVersion;
+  if (reads_all_rows && manifest.format() <= BackupFormatAt(cluster.cluster_version)) return absl::OkStatus();
   return absl::AlreadyExistsError(
-      absl::StrCat("the backup is of a cluster whose version is above this one's, ", cluster.cluster_version,
+      absl::StrCat("the backup needs a higher version than this cluster's, ", cluster.cluster_version,
                    "; nothing was restored; upgrade all nodes, and run `troupe upgrade finalize`"));
 }
 

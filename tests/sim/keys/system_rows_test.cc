@@ -21,7 +21,6 @@ namespace troupe::sim {
 namespace {
 
 using ::testing::ElementsAre;
-using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 constexpr SystemKind kAuth = SystemKind::kAuth;

@@ -55,8 +55,7 @@ class RegistryDriver {
   // Takes in a peer's digest or deltas. `self` is this run of this node.
   void Receive(const std::string& peer, const internal::v1::ActorFrame& frame, const NodeRun& self);
   // Sends a peer a digest of what is known here, so that it answers with what is missing here. With
-  // `answer_with_digest` the peer sends its own digest too, and so gets what it lacks itself. `theirs` is the
-  // digest that this one answers.
+  // `answer_with_digest` the peer sends its own digest too, and so gets what it lacks itself.
   void SendDigest(const std::string& peer, bool answer_with_digest);
   // Sends a digest to one live peer, drawn at random.
   void SendDigestToOne(const std::vector<swim::Node>& live);

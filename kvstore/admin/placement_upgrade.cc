@@ -16,8 +16,7 @@ std::vector<ProfiledNode> UpgradeParticipants(const ClusterMap& map, const std::
     }
   }
   for (const ClusterMap::Node& node : map.nodes) {
-    const bool being_replaced = node.displaced != raft::kNobody && map.SuccessorOf(node) != nullptr;
-    if (being_replaced || map.HasReplicas(node)) names_and_ids.emplace(node.name, node.id);
+    if (map.HasReplicas(node)) names_and_ids.emplace(node.name, node.id);
   }
   std::vector<ProfiledNode> nodes;
   nodes.reserve(names_and_ids.size());

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/system_rows.h"
 #include "kvstore/store/raise_revision.h"
 

@@ -9,7 +9,6 @@
 #include "kvstore/auth/auth_changes.h"
 #include "kvstore/auth/auth_reports.h"
 #include "kvstore/auth/policy_cache.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/system_rows.h"
 
 namespace troupe {

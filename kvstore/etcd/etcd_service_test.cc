@@ -12,7 +12,6 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/owner/keyspace_client.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/test_service.h"
 
 namespace troupe::etcd {

@@ -2,7 +2,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/etcd/model/errors.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe::etcd {

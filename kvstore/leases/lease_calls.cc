@@ -7,7 +7,6 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/lease_listing.h"

@@ -16,7 +16,6 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/cluster.h"
 #include "cluster/health/capacity.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/lock_keys.h"

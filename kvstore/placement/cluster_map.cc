@@ -114,12 +114,15 @@ ClusterMap::Group UnmovedGroup(ShardId shard, std::vector<raft::ReplicaId> targe
 }
 
 std::string EncodeClusterMap(const ClusterMap& map) {
+  const bool is_version_5 = map.version < kScaleOutVersion;
   MapRow row;
   for (const ClusterMap::Node& node : map.nodes) {
     auto& out = *row.add_nodes();
     out.set_number(node.number);
     out.set_id(node.id);
     out.set_name(node.name);
+    out.set_displaced(node.displaced.value());
+    if (is_version_5) continue;
     out.set_zone(node.zone);
     out.set_storage_off(!node.storage);
     out.set_state(static_cast<uint32_t>(node.state));
@@ -130,26 +133,29 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     auto& out = *row.add_groups();
     out.set_shard(shard);
     for (const raft::ReplicaId replica : group.target) out.add_copies(replica.value());
+    if (is_version_5) continue;
     for (const raft::ReplicaId replica : group.members) out.add_members(replica.value());
     for (const raft::ReplicaId replica : group.leaving) out.add_leaving(replica.value());
     out.set_leader(group.leader.value());
     out.set_epoch(group.epoch);
   }
-  row.set_cluster_version(map.version);
-  row.set_replication_factor(map.replication_factor);
-  row.set_paused(map.paused);
-  row.set_awaited_nodes(map.awaited_nodes);
-  row.set_last_node_number(map.last_node_number);
-  row.set_founding_shards(map.founding_shards);
-  row.set_wanted_shards(map.wanted_shards);
-  row.set_auto_split(map.auto_split);
-  row.set_planned_shards(map.planned_shards);
-  row.set_split_phase(static_cast<uint32_t>(map.split_phase));
-  row.set_split_attempt(map.split_attempt);
-  row.set_unpaced_catch_up(map.unpaced_catch_up);
-  row.set_restoring(map.restoring);
-  row.set_origin(map.origin);
-  std::string bytes(1, kVersionedRow);
+  if (!is_version_5) {
+    row.set_cluster_version(map.version);
+    row.set_replication_factor(map.replication_factor);
+    row.set_paused(map.paused);
+    row.set_awaited_nodes(map.awaited_nodes);
+    row.set_last_node_number(map.last_node_number);
+    row.set_founding_shards(map.founding_shards);
+    row.set_wanted_shards(map.wanted_shards);
+    row.set_auto_split(map.auto_split);
+    row.set_planned_shards(map.planned_shards);
+    row.set_split_phase(static_cast<uint32_t>(map.split_phase));
+    row.set_split_attempt(map.split_attempt);
+    row.set_unpaced_catch_up(map.unpaced_catch_up);
+    row.set_restoring(map.restoring);
+    row.set_origin(map.origin);
+  }
+  std::string bytes(1, is_version_5 ? kVersion5Row : kVersionedRow);
   (void)row.AppendToString(&bytes);
   return bytes;
 }

@@ -147,7 +147,8 @@ struct ClusterMap {
   bool operator==(const ClusterMap&) const = default;
 };
 
-// The epoch is not part of the row. A stored row of version 5 can be decoded, but only encoded after RaiseVersion.
+// The epoch is not part of the row. Only a recovery still encodes a stored map of version 5, whose row has no more
+// than the nodes' names and the groups' targets.
 std::string EncodeClusterMap(const ClusterMap& map);
 absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view row, uint64_t epoch);
 

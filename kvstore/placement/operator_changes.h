@@ -32,7 +32,7 @@ void PlanForBytes(ClusterMap& map, uint64_t bytes, uint32_t max_shards = 0);
 // Orders the next planned split, unless one is running.
 absl::Status OrderPlannedSplit(ClusterMap& map);
 
-// Raises the cluster version to the newest. Every node that may hold a replica must have raised its directory format.
+// Every node that may run a replica must have raised its directory format, or do so before it runs one.
 void RaiseVersion(ClusterMap& map, uint32_t version);
 
 }  // namespace troupe

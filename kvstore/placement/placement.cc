@@ -181,7 +181,10 @@ NodeProfile Placement::Profile() const {
 // first looks at the cluster's version, and leaves no trace in the map if it cannot serve there.
 void Placement::Handle(GetNodeProfile, Reply<NodeProfile> reply, Context& context) {
   const std::string peer = host_.raise->last_earlier_peer();
-  if (map_.epoch > 0 || peer.empty()) return reply(Profile());
+  const auto is_that_peer = [&](const swim::Member& member) {
+    return member.node.name == peer && member.state == swim::State::kAlive;
+  };
+  if (map_.epoch > 0 || std::ranges::none_of(host_.cluster.Members(), is_that_peer)) return reply(Profile());
   const absl::StatusOr<Address<Placement>> placement = host_.cluster.Lookup<Placement>(PlacementName(peer));
   if (absl::IsNotFound(placement.status())) return reply(absl::UnavailableError("this node is still joining"));
   if (!placement.ok()) return reply(Profile());

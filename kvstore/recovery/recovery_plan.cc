@@ -98,7 +98,7 @@ absl::Status CheckReports(const std::vector<RecoveryReport>& reports) {
 // Returns the empty map, of epoch 0, if none was saved. A damaged map is not an error, since a running node would only
 // fetch it again.
 ClusterMap NewestMap(const std::vector<RecoveryReport>& reports) {
-  ClusterMap newest;
+  ClusterMap newest{.version = kOldestClusterVersion};
   for (const RecoveryReport& report : reports) {
     absl::StatusOr<ClusterMap> map = DecodeSavedMap(report.saved_map());
     if (map.ok() && map->epoch > newest.epoch) newest = *std::move(map);

@@ -79,7 +79,7 @@ std::vector<ShardId> ShardsFrom(uint32_t first, const ShardMap& map);
 // Answers of shards come on many threads; the mutex lets them in one at a time.
 class KeyListing : public std::enable_shared_from_this<KeyListing> {
  public:
-  // `place` is given back when the listing ends: when nobody holds it and the last shard has answered.
+  // `charge` is given back when the listing ends: when nobody holds it and the last shard has answered.
   KeyListing(Router& router, PageRequest request, std::shared_ptr<void> charge);
 
   // Gives the next page. Must not be called before the last one has come.

@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "gmock/gmock.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/test_service.h"
 
 namespace troupe {

@@ -14,10 +14,8 @@
 
 namespace troupe {
 
-class Router;
-
 absl::Status CheckPrefix(const std::string& prefix);
-// Checks the bounds' sizes, and that the cluster can scan the range.
+// Checks the bounds' sizes.
 absl::StatusOr<ScanRange> ScanRangeOf(const kv::v1::KeyRange& range);
 absl::StatusOr<Condition> ConditionOf(const kv::v1::Condition& condition);
 

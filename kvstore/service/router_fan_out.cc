@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/replan.h"
 #include "kvstore/service/router.h"
 #include "kvstore/service/shard_steps.h"

@@ -5,7 +5,6 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "google/protobuf/text_format.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/test_service.h"
 
 namespace troupe {

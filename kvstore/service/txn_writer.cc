@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/command.h"

@@ -212,6 +212,10 @@ void Store::Handle(RaftTick, Context& context) {
   if (holds_replicas_) {
     // The rest would take the replicas that are held back for missing, and save the clocks without theirs.
     TickReplicas(now, /*again=*/false);
+    if (again) {
+      last_told_ = now;
+      LookAtDisk(context);
+    }
     context.After(kTick, RaftTick{});
     return TellOfHandOver();
   }

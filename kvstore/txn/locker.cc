@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::txn {
 namespace {
@@ -40,14 +39,14 @@ Task<LockRound> Locker::Lock(LockRequest& request) {
     if (!back.ok()) co_return AsDefinite(*silent, back);
   }
   if (executor.Now() >= request.call.deadline) co_return absl::DeadlineExceededError("the time was up");
-  co_return co_await LockByAge(request);
+  co_return co_await LockUntilNotYielded(request);
 }
 
 TxnAttempt Locker::NewAttempt(const LockRequest& request) {
   return resolver_.NewAttempt(request.home(), attempts_.NewId());
 }
 
-Task<LockRound> Locker::LockByAge(const LockRequest& request) {
+Task<LockRound> Locker::LockUntilNotYielded(const LockRequest& request) {
   std::optional<LockRound> yielded;
   while (true) {
     LockRound round{NewAttempt(request)};

@@ -39,7 +39,7 @@ class Locker {
 
  private:
   TxnAttempt NewAttempt(const LockRequest& request);
-  Task<LockRound> LockByAge(const LockRequest& request);
+  Task<LockRound> LockUntilNotYielded(const LockRequest& request);
   // Starts the round's attempt.
   Future<LockAnswers> SendLocks(const LockRequest& request, LockRound& round);
   // Until a Commit is sent, even a request without an answer has done nothing.

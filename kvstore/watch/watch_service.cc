@@ -5,7 +5,6 @@
 
 #include "actor/actor.h"
 #include "cluster/cluster.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 #include "kvstore/watch/watch_cursor.h"

@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/test_service.h"
 #include "kvstore/watch/test_watcher.h"
 #include "kvstore/watch/watch_cursor.h"

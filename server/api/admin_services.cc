@@ -9,7 +9,6 @@
 #include "kvstore/auth/auth_service.h"
 #include "kvstore/etcd/admin/keyspace_admin.h"
 #include "kvstore/etcd/users/user_import.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "server/api/handlers.h"
 #include "server/node/node.h"
 #include "troupe/internal/v1/peer.pb.h"

@@ -11,7 +11,6 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/users/password.h"
 #include "kvstore/etcd/users/user_changes.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "server/etcd/authenticator.h"
 #include "server/node/node.h"
 

@@ -13,7 +13,6 @@
 #include "cluster/transport/node_port.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "proto/rpc_status.h"
 #include "server/etcd/gateway.h"
 #include "server/etcd/members.h"

@@ -37,7 +37,11 @@ std::string LiveNodeNames(const TroupeNode& node) {
   return absl::StrJoin(alive, ", ");
 }
 
-Problem RaisingProblem(const TroupeNode& node) {
+Problem RaisingProblem(TroupeNode& node) {
+  // On a full disk, for example, the other nodes would be no help.
+  for (const auto& [subject, problem] : node.health().Problems()) {
+    if (problem.own) return problem;
+  }
   return {.summary = absl::StrCat("node ", node.identity().name, " is running and waiting until a quorum has raised ",
                                   "its cluster to version ", kOldestServingVersion,
                                   "; these nodes are up: ", LiveNodeNames(node)),

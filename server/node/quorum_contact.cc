@@ -4,7 +4,6 @@
 #include <set>
 #include <vector>
 
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/replica/host/beats.h"
 

@@ -481,7 +481,7 @@ TEST(RpcServerTest, AServerThatGoesRefusesNewCallsAndEndsTheOldWithAnUnknownOutc
   EXPECT_EQ(CodeOf(caller, caller.Begin("/echo", TestCaller::Message(""))), Code::kOk);
   served.server().StartRefusing();
   const TestCaller::Reply refused = caller.Await(caller.Begin("/echo", TestCaller::Message(""))).value();
-  // Clients of release 0.3 compare the text.
+  // Clients of release 0.7 compare the text.
   EXPECT_EQ(refused.headers.at("grpc-message"), "this node is stopping; nothing was done");
   EXPECT_EQ(refused.status(), static_cast<int>(Code::kUnavailable));
   EXPECT_TRUE(IsNotApplied(DetailsOf(refused)));

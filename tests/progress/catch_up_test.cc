@@ -120,18 +120,6 @@ TEST_F(CatchUpTest, AResumedTransferIsAsFastAndSkipsWhatHasArrived) {
   ExpectEqualReplicas();
 }
 
-// Releases up to 0.4 neither send the field nor read it.
-TEST_F(CatchUpTest, WithAnOlderReleaseOnePieceIsInFlight) {
-  LeaveThirdBehind();
-  on_frame_ = [in_flight = false](Frame& frame) mutable {
-    frame.clear_window_bytes();
-    EXPECT_EQ(std::exchange(in_flight, !frame.answer()), frame.answer());
-  };
-  ASSERT_TRUE(ThirdCatchesUp());
-  EXPECT_EQ(pieces_, kPieces);
-  ExpectEqualReplicas();
-}
-
 class SnapshotWindowTest : public CatchUpTest, public ::testing::WithParamInterface<std::pair<size_t, size_t>> {};
 
 TEST_P(SnapshotWindowTest, TheSmallerBudgetLimitsThePiecesInFlight) {

@@ -9,7 +9,6 @@
 #include "kvstore/etcd/model/limits.h"
 #include "kvstore/etcd/model/validation.h"
 #include "kvstore/etcd/owner/keyspace_client.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/replan.h"
 #include "kvstore/service/router.h"

@@ -5,7 +5,6 @@
 #include "cluster/remote/wire_status.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/validation.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/router.h"
 
 namespace troupe::etcd {

@@ -3,7 +3,6 @@
 #include <vector>
 
 #include "kvstore/etcd/owner/local_replica.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/invariants.h"
 

@@ -13,7 +13,6 @@
 #include "kvstore/etcd/owner/keyspace_host.h"
 #include "kvstore/etcd/owner/lease_takeovers.h"
 #include "kvstore/etcd/owner/owner_core.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/replica/writes/proposal_queue.h"
 #include "kvstore/service/test_service.h"
 

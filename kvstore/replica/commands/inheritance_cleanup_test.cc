@@ -11,7 +11,6 @@
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
 #include "gmock/gmock.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/replica/leadership/inheritance_cleaner.h"
 #include "kvstore/replica/test_parts.h"

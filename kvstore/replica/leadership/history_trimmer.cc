@@ -4,7 +4,6 @@
 #include <memory>
 #include <utility>
 
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/replica/commands/command.h"
 
 namespace troupe::replica {

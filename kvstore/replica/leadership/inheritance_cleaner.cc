@@ -1,6 +1,5 @@
 #include "kvstore/replica/leadership/inheritance_cleaner.h"
 
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/commands/inheritance_cleanup.h"
 

@@ -2,7 +2,7 @@
 //
 // The leader first commits the target from the cluster map to the shard's log, and acts only on the applied target.
 // The log ignores lower epochs, so a leader with an old map cannot undo a move. A shard that has never had a target
-// with an epoch follows the map directly, as in release 0.2.
+// with an epoch follows the map directly.
 //
 // There is no joint consensus. A live source is removed after its successor votes. A dead one goes first, since a
 // second dead voter among four would stop the shard.

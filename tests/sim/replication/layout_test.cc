@@ -108,7 +108,11 @@ class LayoutTest : public ClusterFixture {
       StateView::Piece rows = disk.states.OpenView(state).value()->Read("", SIZE_MAX).value();
       all.answers = std::move(rows.answers);
       for (KeyRecord& row : rows.records) {
-        all.writes.push_back({row.key, std::move(row.record.value), row.record.version, row.record.expires, row.kind});
+        all.writes.push_back({.key = row.key,
+                              .value = std::move(row.record.value),
+                              .revision = row.record.version,
+                              .expires = row.record.expires,
+                              .kind = row.kind});
       }
       ASSERT_TRUE(disk.states.Drop(state).ok() && disk.states.Apply(state, all).ok() && disk.states.Flush().ok());
     };

@@ -9,12 +9,12 @@
 #include <tuple>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/replica/replica.h"
 #include "tests/sim/harness/cluster_fixture.h"
-#include "troupe/internal/v1/raft.pb.h"
 
 namespace troupe::sim {
 namespace {
@@ -24,23 +24,6 @@ using ::testing::HasSubstr;
 
 constexpr int kKeys = 20;
 const std::vector<std::string> kThreeNodes = {"n1", "n2", "n3"};
-
-// The map's row as a directory of format 5 has it.
-std::string RowOfVersion5(const ClusterMap& map) {
-  internal::v1::ClusterMapRow row;
-  for (const ClusterMap::Node& node : map.nodes) {
-    auto& out = *row.add_nodes();
-    out.set_number(node.number);
-    out.set_id(node.id);
-    out.set_name(node.name);
-  }
-  for (const auto& [shard, group] : map.groups) {
-    auto& out = *row.add_groups();
-    out.set_shard(shard);
-    for (const raft::ReplicaId replica : group.target) out.add_copies(replica.value());
-  }
-  return "\x01" + row.SerializeAsString();
-}
 
 class OldClusterFixture : public ClusterFixture {
  protected:
@@ -53,8 +36,8 @@ class OldClusterFixture : public ClusterFixture {
     ClusterMap map = cluster_.node("n1")->map();
     map.version = version;
     const bool is_version_5 = version == kOldestClusterVersion;
-    const std::string row = is_version_5 ? RowOfVersion5(map) : EncodeClusterMap(map);
-    const WriteOutcome written = Await(RouterOn("n1").WriteMapRow(row, map.epoch, kTimeout)).value().front();
+    const WriteOutcome written =
+        Await(RouterOn("n1").WriteMapRow(EncodeClusterMap(map), map.epoch, kTimeout)).value().front();
     ASSERT_TRUE(written.condition_held);
     old_epoch_ = map.epoch = written.version;
     for (const std::string& name : kThreeNodes) {
@@ -105,6 +88,20 @@ TEST_P(OldClusterTest, ANodeWithoutAQuorumRunsNoShard) {
   EXPECT_FALSE(cluster_.ready("n2"));
   EXPECT_TRUE(cluster_.node("n2")->raises_version());
   EXPECT_FALSE(RunsAShard("n2"));
+  ExpectRaised(kThreeNodes);
+}
+
+TEST_P(OldClusterTest, AFullDiskDelaysItOnlyUntilThereIsSpace) {
+  for (const std::string& name : kThreeNodes) {
+    cluster_.disk_capacities[name] = 1;
+    cluster_.Start(name);
+  }
+  cluster_.simulator().RunFor(absl::Seconds(30));
+  ASSERT_FALSE(cluster_.ready("n1"));
+  EXPECT_TRUE(std::ranges::any_of(cluster_.node("n1")->health().Problems(), [](const auto& problem) {
+    return problem.second.own && absl::StrContains(problem.second.summary, "disk");
+  }));
+  for (const std::string& name : kThreeNodes) cluster_.disk_capacities[name] = 1 << 30;
   ExpectRaised(kThreeNodes);
 }
 

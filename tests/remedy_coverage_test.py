@@ -21,7 +21,6 @@ EXEMPT = [
     "can take its replicas, and run",  # only in the log: status prints LostNodeRemedy instead
     "remove those that are no longer used",  # an error for a worker, which status never prints
     "already in use with durable state",  # likewise
-    "upgrade every node, then run",  # only at cluster version 5; "ready to finalize" has a case for the same command
 ]
 
 

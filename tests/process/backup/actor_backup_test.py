@@ -181,7 +181,7 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
             for i, address in enumerate(addresses, 1)
         }
         for member in members.values():
-            member._await_ready()
+            member.await_ready()
         self.await_copies(members["n1"])
         leader = members.pop(shards(members["n1"])[0].leader)
         _, source = members.popitem()

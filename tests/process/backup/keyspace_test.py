@@ -6,6 +6,7 @@ import claims
 import etcd_api
 import grpc
 import node
+import stored_data
 from actor_backups import backup_service
 from keyspace_backups import DAMAGED, GAP, NO, REFUSED, USAGE, KeyspaceCase, contents, entry, revision
 from troupe.keyspace.v1 import keyspace_pb2, keyspace_pb2_grpc
@@ -301,8 +302,14 @@ class FixtureTest(KeyspaceCase):
         self.assertEqual(self.keyspaces(at)["blue"]["quota_bytes"], 1 << 20)
 
     def test_the_directory_opens_with_its_history(self):
+        self.assert_opens(finalized=False)
+
+    def test_the_directory_keeps_its_history_through_an_upgrade(self):
+        self.assert_opens(finalized=True)
+
+    def assert_opens(self, finalized):
         self.unpack(self.archive)
-        n1 = self.node(data_dir="fixture/n1").start(etcd_api.LISTEN)
+        n1 = stored_data.open_directory(self.node(data_dir="fixture/n1"), etcd_api.LISTEN, finalized=finalized)
         client = etcd_api.connect(self, n1)
         node.wait_until("the deletion is finished", lambda: revision(client) == GAP + 58)
         self.assert_recorded_data(n1, client)

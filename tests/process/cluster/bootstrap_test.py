@@ -32,7 +32,7 @@ class BootstrapTest(node.NodeTest):
     def one_cluster(self, members):
         """Waits until all serve. Returns the ID of their cluster."""
         for member in members:
-            member._await_ready()
+            member.await_ready()
         statuses = [json.loads(self.troupe(member, "status", "-o", "json").stdout) for member in members]
         self.assertEqual({(status["shards"], status["node"]["format"]) for status in statuses},
                          {(4, node.NEWEST_VERSION)})
@@ -57,7 +57,7 @@ class BootstrapTest(node.NodeTest):
         self.await_cause(n1, f"{addresses[2]} has --shards=8, and this node has --shards=4")
         self.assertEqual(n3.stop()[0], 0)
         launch(n3)
-        n1._await_ready()
+        n1.await_ready()
         self.assertRegex(self.troupe(n1, "status").stdout, "4 shards x 3", "a node serves only with all replicas")
         cluster_id = self.one_cluster(members)
         self.assertEqual(self.troupe(extra, "incr", "a").stdout, "1\n")

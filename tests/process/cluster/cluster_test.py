@@ -159,7 +159,7 @@ class ClusterTest(node.NodeTest):
         node.wait_until("n2 says that nobody answers", lambda: address in n2.log())
         self.assertNotIn("ready", n2.output().split())
         self.start_node(listen=address)
-        n2._await_ready()
+        n2.await_ready()
         self.assertEqual(n2.members(), {"n1": "ALIVE", "n2": "ALIVE"})
 
     def test_its_own_address_may_stand_among_the_seeds(self):

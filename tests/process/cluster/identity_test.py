@@ -38,7 +38,7 @@ class IdentityTest(node.NodeTest):
 
     def await_serving(self, nodes):
         for each in nodes:
-            each._await_ready()
+            each.await_ready()
 
     def stop_and_copy(self):
         copies = []

@@ -11,6 +11,7 @@ import tarfile
 import claims
 import grpc
 import node
+import stored_data
 
 from troupe.cluster.v1 import cluster_pb2
 from troupe.kv.v1 import kv_pb2
@@ -225,34 +226,40 @@ class RecoverTest(node.NodeTest):
         self.assertTrue(all(has(n3, key) for key in KEYS))
         self.assertEqual({put(n3, key).version >> 32 for key in KEYS}, {1})
 
-    def test_a_directory_of_release_0_2_is_recovered_unless_it_has_changed(self):
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/5.tar.gz")) as files:
+    def unpack(self, version):
+        """A stopped node on the directory of this format."""
+        with tarfile.open(os.path.join(node.RUNFILES, f"tests/process/formats/{version}.tar.gz")) as files:
             files.extractall(self.directory)
         n1 = self.node()
-        identity = os.path.join(n1.data_dir, "NODE")
-        os.chown(identity, os.geteuid(), -1)
+        os.chown(os.path.join(n1.data_dir, "NODE"), os.geteuid(), -1)
+        return n1
+
+    def test_a_directory_of_release_0_2_is_recovered_and_serves_at_version_15(self):
+        n1 = self.unpack(5)
+        self.recover("apply", self.plan_for(n1), n1.data_dir)
+        stored_data.assert_version(n1.start(), stored_data.OLDEST_SERVING_VERSION)
+        self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=b"counter"), timeout=node.DEADLINE).value, b"5")
+        self.assertGreater(put(n1, b"new").version, 2**32)
+
+    def test_a_plan_is_refused_once_the_directory_has_changed(self):
+        n1 = self.unpack(5)
         plan = self.plan_for(n1)
-        self.assertIn("format = 5", node.read_text(identity))
+        self.assertEqual(stored_data.directory_format(n1), 5)
         n1.start().stop()
         self.assertIn("has changed since it was inspected", self.refusal("apply", plan, n1.data_dir))
         self.recover("apply", self.plan_for(n1), n1.data_dir)
-        self.assertIn("format = 6", node.read_text(identity))
         self.assertEqual(n1.start().kv.Get(kv_pb2.GetRequest(key=b"counter"), timeout=node.DEADLINE).value, b"5")
 
     def test_the_newest_format_among_the_survivors_becomes_the_cluster_version(self):
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/7.tar.gz")) as files:
-            files.extractall(self.directory)
-        n1 = self.node()
-        identity = os.path.join(n1.data_dir, "NODE")
-        os.chown(identity, os.geteuid(), -1)
+        n1 = self.unpack(7)
         report = json.loads(self.recover("inspect", n1.data_dir).stdout)
         self.assertEqual(report["format"], 7)
         # Another survivor had got further with the upgrade. It has no replicas and no saved map.
-        other = {"cluster_id": report["cluster_id"], "node_id": 32 * "2", "node_name": "n2", "format": 10}
+        other = {"cluster_id": report["cluster_id"], "node_id": 32 * "2", "node_name": "n2", "format": 16}
         reports = [self.save(each["node_name"] + ".json", json.dumps(each)) for each in (report, other)]
         self.recover("apply", self.save("plan.json", self.recover("plan", *reports).stdout), n1.data_dir)
-        self.assertIn("format = 10", node.read_text(identity))
-        self.assertEqual(status(n1.start()).cluster_version, 10)
+        self.assertEqual(stored_data.directory_format(n1), 16)
+        stored_data.assert_version(n1.start(), 16)
         n1.await_conversion()
         self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=b"counter"), timeout=node.DEADLINE).value, b"5")
 
@@ -322,10 +329,7 @@ class RecoverTest(node.NodeTest):
         self.assertTrue(all(has(n3, key) for key in KEYS))
 
     def test_an_interrupted_recovery_of_an_old_directory_without_its_log_is_repeated(self):
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/5.tar.gz")) as files:
-            files.extractall(self.directory)
-        n1 = self.node()
-        os.chown(os.path.join(n1.data_dir, "NODE"), os.geteuid(), -1)
+        n1 = self.unpack(5)
         log, volume = os.path.join(n1.data_dir, "log"), os.path.join(self.directory, "volume")
         os.rename(log, volume)
         report = self.save("n1.json", self.recover("inspect", n1.data_dir).stdout)

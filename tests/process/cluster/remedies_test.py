@@ -250,6 +250,20 @@ class StoreTest(remedies.RemedyTest):
             self.troupe("restore", backup)
         self.assert_serves()
 
+    def test_an_old_cluster_without_the_quorum_to_raise_its_version(self):
+        with tarfile.open("tests/process/formats/large-cluster-8.tgz") as files:
+            files.extractall(self.directory)
+        n1 = self.add_node(await_ready=False)
+        n1.await_log("waiting to raise the version")
+        os.chown(os.path.join(n1.data_dir, "NODE"), os.geteuid(), -1)
+        with self.remedy("start the other nodes with this release"):
+            n1.stop()
+            recover = self.take_command(DATA_DIR=n1.data_dir)
+            self.assertIn("--yes", self.execute(recover))
+            self.execute([*recover, "--yes"])
+            self.restart(n1)
+        self.assertEqual(self.troupe("get", "churn/00000"), "old\n")
+
     def test_an_unfinished_upgrade(self):
         with tarfile.open("tests/process/formats/messaging-11.tgz") as files:
             files.extractall(self.directory)

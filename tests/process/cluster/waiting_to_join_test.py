@@ -59,7 +59,7 @@ class WaitingToJoinTest(node.NodeTest):
         self.assertEqual(w1.stop()[0], 0)
         w1.start(listen=w1.address)
         self.await_copies(w1)
-        w3._await_ready()
+        w3.await_ready()
         self.assertEqual(self.troupe([w3], "incr", "a"), "1\n")
 
     def test_an_unreachable_seed_is_named_and_a_connection_serves_after_the_join(self):
@@ -79,7 +79,7 @@ class WaitingToJoinTest(node.NodeTest):
         self.assertEqual(health(), health_pb2.HealthCheckResponse.NOT_SERVING)
         self.assert_refused(grpc.StatusCode.UNAVAILABLE, kv.Set, request, says=WAITING)
         self.start_node(listen=seed)
-        waiting._await_ready()
+        waiting.await_ready()
         self.assertEqual(health(), health_pb2.HealthCheckResponse.SERVING)
         self.assertEqual(kv.Set(request, timeout=node.DEADLINE).version, 1)
 

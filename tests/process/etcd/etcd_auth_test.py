@@ -9,7 +9,6 @@ import tarfile
 import claims
 import etcd_api
 import etcd_users
-import grpc
 import https_client
 import node
 from etcd_users import DENIED, INVALID_TOKEN, LOGIN_FAILED, NO_USER, OK, outcome, password_of, troupe
@@ -310,23 +309,13 @@ class JsonTest(node.NodeTest):
 
 
 class UpgradeTest(node.NodeTest):
-    def test_changes_wait_for_the_upgrade_to_be_finalized(self):
+    def test_a_directory_from_before_etcd_users_takes_them_without_finalizing(self):
         with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/14.tar.gz")) as files:
             files.extractall(self.directory)
         n1 = self.start_node(etcd_api.LISTEN)
         etcd = etcd_api.connect(self, n1)
         node.wait_until("the port serves", lambda: outcome(etcd.Put, key=b"a") == OK)
-        before = etcd_users.accounts(etcd)
-        for call, fields in [
-            (etcd.UserAdd, {"name": "root", "password": "pw"}),
-            (etcd.RoleAdd, {"name": "pg1"}),
-            (etcd.AuthEnable, {}),
-        ]:
-            self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, call, says="troupe upgrade finalize", **fields)
-        self.assertEqual(etcd_users.accounts(etcd), before)
-
-        troupe(n1, "upgrade", "finalize")
-        node.wait_until("roles can be added", lambda: outcome(etcd.RoleAdd, name="pg1") == OK)
+        etcd.RoleAdd(name="pg1")
         etcd_users.enable_auth(etcd)
         self.assertEqual(outcome(etcd.Put, key=b"a"), NO_USER)
 

@@ -164,22 +164,15 @@ class EtcdUnavailableTest(node.NodeTest):
         n2.await_log("waiting to join")
         self.assert_refused(grpc.StatusCode.UNAVAILABLE, etcd_api.connect(self, n2).Status, says="failed to connect")
 
-    def test_it_waits_for_an_upgrade_to_be_finalized(self):
+
+class EtcdUpgradeTest(node.NodeTest):
+    def test_a_directory_from_before_keyspaces_serves_them_without_finalizing(self):
         with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/11.tar.gz")) as files:
             files.extractall(self.directory)
-        n1 = self.start_node(etcd_api.LISTEN)
-        etcd = etcd_api.connect(self, n1)
-        for call in (etcd.Put, etcd.Range, etcd.watch):
-            self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, call, key=b"a", says="troupe upgrade finalize")
-        self.assertFalse(etcd.healthy())
-        added = run(node.CLI, "--endpoint=" + n1.address, "auth", "user", "add", "system:etcd-client")
-        self.assertIn("needs cluster version 13", added.stderr)
-        node.wait_until(
-            "the upgrade is finalized",
-            lambda: run(node.CLI, "--endpoint=" + n1.address, "upgrade", "finalize").returncode == 0,
-        )
+        etcd = etcd_api.connect(self, self.start_node(etcd_api.LISTEN))
         node.wait_until("the health check passes", etcd.healthy)
-        etcd.Put(key=b"a")
+        etcd.Put(key=b"a", value=b"1")
+        self.assertEqual(etcd.items(), {b"a": b"1"})
 
 
 if __name__ == "__main__":

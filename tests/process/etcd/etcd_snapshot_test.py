@@ -2,8 +2,6 @@
 
 import hashlib
 import json
-import os
-import tarfile
 import time
 
 import claims
@@ -11,7 +9,7 @@ import etcd_api
 import grpc
 import node
 import tls_cluster
-from cli_jobs import REFUSED, USAGE
+from cli_jobs import USAGE
 from etcd_programs import leader_of
 from etcd_snapshots import IMPORT, SnapshotsTest, contents, fill, put_many, revision
 from troupe.keyspace.v1 import keyspace_pb2, keyspace_pb2_grpc
@@ -176,17 +174,6 @@ class EtcdSnapshotTest(SnapshotsTest, tls_cluster.TlsTest):
         saved = download(alice.Snapshot())
         self.assertEqual((b"shared" in saved, b"secret" in saved), (True, False))
         n1.await_log('user="alice".*Maintenance/Snapshot.*outcome=OK')
-
-    def test_both_wait_for_an_upgrade_to_be_finalized(self):
-        self.save_sample()
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/12.tar.gz")) as files:
-            files.extractall(self.directory)
-        n1 = self.start_node(etcd_api.LISTEN)
-        refusal = self.troupe(n1, "import", "--format=etcd", "--keyspace=moved", self.file, code=REFUSED)
-        self.assertRegex(refusal, "importing leases.*troupe upgrade finalize")
-        self.assertNotIn("moved", self.troupe(n1, "keyspace", "list"))
-        responses = etcd_api.connect(self, n1).Snapshot()
-        self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, lambda **_: next(responses), says="upgrade finalize")
 
 
 if __name__ == "__main__":

@@ -146,10 +146,9 @@ class CutOffTest(node.NodeTest):
         error = node.wait_until("the call is refused", lambda: (
             (attempt := call.future(request, timeout=1)).code() == UNAVAILABLE and attempt))
         self.assertIn(NOT_APPLIED, detail_types(error))
-        # The SDKs of release 0.3 look for these words.
         self.assertTrue(error.details().endswith("; nothing was done"), error.details())
 
-    def test_refusals_have_the_detail_and_the_words_that_release_0_3_expects(self) -> None:
+    def test_refusals_say_in_a_detail_and_in_words_that_nothing_was_done(self) -> None:
         n1, n2, n3 = self.start_cluster(flags=["--shards=1"])
         self.await_copies(n1)
         leases = coordination_pb2_grpc.LeaseServiceStub(n1.channel)

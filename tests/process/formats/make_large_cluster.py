@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""Records three directories of format 8 with many keys, for conversion_test.py.
+"""Records three directories of format 8 with many keys, for upgrades/large_cluster.py.
 
-It adds two nodes and the keys to the directory in 8.tar.gz. Run it from that test's runfiles, with the programs of
-release 0.7, which still serve at cluster version 8:
+It adds two nodes and the keys to the directory in 8.tar.gz. Run it from the runfiles of conversion_test, with the
+programs of release 0.7, which still serve at cluster version 8:
 
     PROGRAMS_UNDER_TEST=path/to/programs PYTHONPATH=tests/process/upgrades \\
         tests/process/run_python.sh path/to/make_large_cluster.py
@@ -18,7 +18,7 @@ import tarfile
 import tempfile
 
 import node
-from conversion_test import FLAGS, recorded_writes, write_batch
+from large_cluster import FLAGS, recorded_writes, write_batch
 
 HERE = pathlib.Path(__file__).resolve().parent
 NAMES = ("n1", "n2", "n3")

@@ -44,21 +44,6 @@ def new_request_id():
     return kv_pb2.RequestId(client=os.urandom(16), sequence=1, first_unacked=1)
 
 
-def calls_of_version_11(kv):
-    """A method of the stub and a request for each feature that needs cluster version 11."""
-    def scan(request, timeout):
-        return list(kv.Scan(request, timeout=timeout))
-
-    keys = [b"version 11/%d" % i for i in range(4)]
-    return [(kv.Txn, Txn(success=[put(key, b"v") for key in keys])),
-            (kv.Txn, Txn(success=map(get, keys))),
-            (kv.BatchWrite, kv_pb2.BatchWriteRequest(writes=[{"key": key, "value": b"v"} for key in keys])),
-            (kv.BatchGet, kv_pb2.BatchGetRequest(keys=keys, atomic=True)),
-            (kv.List, kv_pb2.ListRequest(prefix=b"version 11/", range={"reverse": True})),
-            (scan, kv_pb2.ScanRequest(range={"from_key": keys[0], "to_key": keys[2]})),
-            (scan, kv_pb2.ScanRequest(prefix=b"version 11/", snapshot=True))]
-
-
 def _send(channel, stub, method, request, **options):
     """Returns the response, or a list of them for a scan."""
     response = getattr(stub(channel), method)(request, **options)

@@ -186,7 +186,7 @@ class Node:
             self.process = subprocess.Popen(command, stdout=output, **popen)
         self.pid = self._traced(program or NODE) if tracer else self.process.pid
         if await_ready:
-            self._await_ready()
+            self.await_ready()
         return self
 
     def hold_syncs(self, flush=True):
@@ -212,7 +212,7 @@ class Node:
 
         return wait_until("the tracer has started the node", find)
 
-    def _await_ready(self):
+    def await_ready(self):
         def ready():
             if self.process.poll() is not None:
                 raise AssertionError("%s ended with %d before it was ready" % (self.name, self.process.returncode))

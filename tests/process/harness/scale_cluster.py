@@ -70,13 +70,28 @@ class ScaleTest(node.NodeTest):
     def named(self, name):
         return next(each for each in self.nodes if each.name == name)
 
-    def add_node(self, *flags):
+    def add_node(self, *flags, **options):
         """Starts n1, n2 and so on. All but the first join the cluster."""
         join = ["--join=" + ",".join(each.address for each in self.running())] if self.nodes else []
-        added = self.start_node(*self.common_flags, *join, *flags, name=f"n{len(self.nodes) + 1}",
-                                listen=node.lasting_address())
+        address = node.lasting_address()
+        added = self.start_node(*self.common_flags, *join, *flags, name=f"n{len(self.nodes) + 1}", listen=address,
+                                **options)
+        added.address = added.address or address  # a node that is not ready has printed none
         self._restart_flags[added.name] = ([*self.common_flags, *join, *flags], added.address)
         return added
+
+    def add_stored_nodes(self, count, *flags):
+        """Starts the nodes of a stored cluster, which may become ready only with a quorum, and then awaits them."""
+        added = [self.add_node(*flags, await_ready=False) for _ in range(count)]
+        for each in added:
+            each.await_ready()
+        return added
+
+    def restart_all(self):
+        for each in self.nodes:
+            each.stop()
+        for each in self.nodes:
+            self.restart(each)
 
     def restart(self, stopped, *more_flags, **options):
         flags, address = self._restart_flags[stopped.name]

@@ -6,7 +6,6 @@ import contextlib
 import re
 import socket
 import sys
-import tarfile
 
 import claims
 import grpc
@@ -61,16 +60,6 @@ class ReadMemoryTest(node.NodeTest):
 
     def test_many_readers_of_each_rpc(self):
         self.flood(self.n1, OPTIONS.reads)
-
-    def test_many_readers_of_pools_before_an_upgrade_is_finalized(self):
-        self.n1.stop()
-        fixture = self.n1.data_dir + ".old"
-        with tarfile.open(node.RUNFILES + "/tests/process/formats/damaged-pool-0.4.tgz") as files:
-            files.extractall(fixture)
-        self.n1.data_dir = fixture + "/n1"
-        self.n1.start("--memory=256MiB")
-        self.reads = LargeReads(self.n1)
-        self.flood(self.n1, "GetState|WatchState")
 
     def test_reads_that_a_larger_node_forwards(self):
         entry = self.start_node("--memory=8GiB", "--storage=off", "--join=" + self.n1.address, name="entry")

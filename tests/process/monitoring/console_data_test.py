@@ -301,7 +301,7 @@ class AddressTest(DataCase):
         self.assert_no_complaints()
 
     def test_the_address_follows_a_key_that_is_created_and_deleted(self):
-        # A question mark that begins no parameter stays a part of the prefix, as in release 0.6.
+        # A question mark that begins no parameter stays a part of the prefix.
         self.open("keys/why?not")
         self.find("#new").click()
         self.find("#save").click()

@@ -3,7 +3,6 @@
 import base64
 import json
 import os
-import tarfile
 import urllib.parse
 
 import claims
@@ -91,17 +90,6 @@ class ListingTest(node.NodeTest):
         self.assertTrue(self.n1.api("folders")["next_page_token"])
         self.assertEqual(self.listings(), 32)
         self.assertEqual(self.folder(), (folders, longest))
-
-    def test_folders_are_listed_before_an_upgrade_is_finalized(self):
-        self.n1.stop()
-        root = os.path.join(self.directory, "old")
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/10.tar.gz")) as files:
-            files.extractall(root)
-        self.n1.data_dir = os.path.join(root, "n1")
-        self.n1.start()
-        self.assertEqual(self.n1.api("status")["cluster_version"], 10)
-        self.write([b"new/z", *(b"new/big/%d" % i for i in range(200))])
-        self.assertEqual(self.folder(prefix="new/"), ([b"new/big/"], [b"new/z"]))
 
     def test_locks_are_found_among_many_leases(self):
         leases = [grant(self.n1.channel) for _ in range(300)]

@@ -10,6 +10,7 @@ import time
 import claims
 import node
 import scale_cluster
+import stored_data
 from backlogs import Backlog
 from troupe.kv.v1 import backup_pb2
 
@@ -22,6 +23,7 @@ class FixtureTest(scale_cluster.ScaleTest):
     FORMAT: str
     BACKUP_FORMAT: int
     FROM_BACKUP = False
+    FINALIZED = False
 
     def setUp(self):
         super().setUp()
@@ -34,7 +36,7 @@ class FixtureTest(scale_cluster.ScaleTest):
             self.start_node("--shards=4")
             self.troupe("restore", str(fixture / "backup"))
         else:
-            self.node(data_dir="fixture/n1").start()
+            stored_data.open_directory(self.node(data_dir="fixture/n1"), finalized=self.FINALIZED)
         self.backlog = Backlog(self, self.nodes[0])
 
     def assert_keeps_ids(self):
@@ -58,12 +60,10 @@ class BacklogOfRelease04Test(FixtureTest):
         for actor in (SHOP, LEDGER):
             self.assertGreaterEqual(self.backlog.describe(actor).inbox.size, 1024)
         self.backlog.start_worker("shop", "ledger")
-        self.troupe("upgrade", "finalize")
         self.assert_books(6000, ticks=[])
 
     def test_messages_keep_their_ids_and_only_new_ones_get_ascii(self):
         self.assertTrue(all(each.startswith(PAYER + "#") for each in self.ids.values()), self.ids)
-        self.troupe("upgrade", "finalize")
         self.assert_keeps_ids()
         self.troupe("tell", PAYER, "pay", '"e"')
         self.assertRegex(dict(self.backlog.final_state(PAYER))["e"], r"^[!-~]{1,100}$")
@@ -128,6 +128,18 @@ class TimersOfFormat12Test(FixtureTest):
         self.assertEqual(self.backlog.final_state("child:awaited"), 2)
         outcomes = [[number, "timeout" if late else number + 1] for number, late in enumerate(expired)]
         self.assertEqual(self.backlog.final_state(WAITER)["outcomes"], outcomes)
+
+
+class FinalizedBacklogOfRelease04Test(BacklogOfRelease04Test):
+    FINALIZED = True
+
+
+class FinalizedBacklogOfFormat12Test(BacklogOfFormat12Test):
+    FINALIZED = True
+
+
+class FinalizedTimersOfFormat12Test(TimersOfFormat12Test):
+    FINALIZED = True
 
 
 class RestoredBacklogOfRelease04Test(BacklogOfRelease04Test):

@@ -10,6 +10,7 @@ import etcd_api
 import node
 import python_worker
 import scale_cluster
+import stored_data
 from backlogs import Backlog
 
 LEASE = 7
@@ -53,16 +54,14 @@ class Release05Test(scale_cluster.ScaleTest):
             files.extractall(self.fixture)
 
     def test_its_directory_is_opened(self):
-        n1 = self.node(data_dir="fixture/n1").start(etcd_api.LISTEN)
+        n1 = stored_data.open_directory(self.node(data_dir="fixture/n1"), etcd_api.LISTEN)
         self.assert_has_history(n1)
         self.assert_has_keys_and_lease(n1)
         self.assert_delivers_messages(n1)
 
     def test_its_directory_keeps_all_through_an_upgrade(self):
-        n1 = self.node(data_dir="fixture/n1").start()
-        self.troupe("upgrade", "finalize")
-        n1.stop()
-        self.assert_has_history(n1.start(etcd_api.LISTEN))
+        n1 = stored_data.open_directory(self.node(data_dir="fixture/n1"), etcd_api.LISTEN, finalized=True)
+        self.assert_has_history(n1)
         self.assert_has_keys_and_lease(n1)
         self.assert_delivers_messages(n1)
 

@@ -1,52 +1,19 @@
-"""A finalized upgrade converts the stored keys to the layout of format 9, whatever happens to the nodes meanwhile."""
+"""Nodes convert the keys of an older directory to the layout of format 9, whatever happens to them meanwhile."""
 
-import json
-import os
 import random
 import re
 import shutil
-import tarfile
 import threading
 import time
 
 import claims
 import grpc
 import node
-import scale_cluster
+import stored_data
+from large_cluster import DAY_MS, FLAGS, LargeClusterTest, Write, listed, write_batch
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 
-Write = kv_pb2.BatchWriteRequest.Write
 REPLICAS = 65  # with that of the map group
-DAY_MS = 86_400_000
-FLAGS = ["--memory=256MiB", "--http=127.0.0.1:0"]
-
-
-def recorded_writes() -> list[Write]:
-    """What formats/make_large_cluster.py has written."""
-    # The tagged keys are one bucket that overflows a memtable, so a crash leaves their replica partly converted.
-    writes = [Write(key=b"churn/%05d" % i, value=b"old") for i in range(15_000)]
-    writes += [Write(key=b"{tag}churn/%05d" % i, value=b"%05d" % i * 200) for i in range(10_000)]
-    writes += [Write(key=b"expiring/%d" % i, value=b"%d" % i, ttl_ms=(1 + i % 9) * DAY_MS) for i in range(3000)]
-    writes += [Write(key=bytes([i]) * size, value=bytes([i])) for i in range(256) for size in (1, 2, 3)]
-    return [*writes, Write(key=b"\xff" * 4096, value=b""), Write(key=b"large", value=bytes(range(256)) * 4096)]
-
-
-def write_batch(kv, writes):
-    """The errors of the writes that were not acknowledged."""
-    response = kv.BatchWrite(kv_pb2.BatchWriteRequest(writes=writes, not_atomic=True), timeout=node.DEADLINE)
-    return [outcome.message for outcome in response.outcomes if outcome.code]
-
-
-def listed(kv, prefix):
-    """The entries of all pages, in the order of their arrival."""
-    request = kv_pb2.ListRequest(prefix=prefix, page_size=1000)
-    entries = []
-    while True:
-        page = kv.List(request, timeout=node.DEADLINE)
-        entries += page.entries
-        request.page_token = page.next_page_token
-        if not request.page_token:
-            return entries
 
 
 def record_of(entry):
@@ -110,26 +77,28 @@ class Churn(threading.Thread):
         assert found == expected, f"the listing of {prefix} is {found}, not {expected}"
 
 
-class ConversionTest(scale_cluster.ScaleTest):
+class ConversionTest(LargeClusterTest):
     def setUp(self):
-        """Three nodes at cluster version 8, each with a replica of every shard. The archive also has leased keys."""
+        """The three nodes run, but have converted nothing yet, because they are low on space."""
         super().setUp()
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/large-cluster-8.tgz")) as files:
-            files.extractall(self.directory)
-        self.common_flags = FLAGS
-        n1, _, _ = (self.add_node() for _ in range(3))
-        self.await_balance()
-        self.await_copies(n1)
+        low_on_space = f"--disk-reserve={2 * shutil.disk_usage(self.directory).free >> 20}MiB"
+        for each in self.add_stored_nodes(3, low_on_space):
+            each.await_log("is nearly full")
+            stored_data.assert_version(each, stored_data.OLDEST_SERVING_VERSION)
 
-        self.before = {entry.key: record_of(entry) for entry in listed(n1.kv, b"")}
-        stored = {(key, value, ttl_days) for key, (value, _, ttl_days, _) in self.before.items()}
-        lost = [each.key for each in recorded_writes() if (each.key, each.value, each.ttl_ms // DAY_MS) not in stored]
-        self.assertEqual(lost, [])
-        self.assertTrue(any(lease for _, _, _, lease in self.before.values()))
-        self.assertEqual(json.loads(self.troupe("upgrade", "-o", "json"))["cluster_version"], 8)
+        self.addresses = {each.name: each.address for each in self.nodes}
+        entries = listed(self.nodes[0].kv, b"")
+        self.assert_has_recorded_writes(entries)
+        self.assertTrue(any(entry.lease for entry in entries))
+        self.before = {entry.key: record_of(entry) for entry in entries}
+        self.assertEqual([each.unconverted_replicas() for each in self.nodes], [REPLICAS] * 3)
+
+    def restart(self, stopped, **options):
+        """Starts the node without the reserve of setUp, so that it converts."""
+        return stopped.start(*FLAGS, listen=self.addresses[stopped.name], **options)
 
     def start_churn(self):
-        churn = Churn([each.address for each in self.nodes], {key: record[0] for key, record in self.before.items()})
+        churn = Churn(list(self.addresses.values()), {key: record[0] for key, record in self.before.items()})
         self.addCleanup(churn.stopping.set)
         churn.start()
         return churn
@@ -166,8 +135,10 @@ class ConversionTest(scale_cluster.ScaleTest):
 
     def test_nodes_that_are_killed_during_the_conversion_resume_it(self):
         churn = self.start_churn()
-        self.assertEqual([each.unconverted_replicas() for each in self.nodes], [REPLICAS] * 3)
-        self.troupe("upgrade", "finalize")
+        for each in self.nodes:
+            each.stop()
+        for each in self.nodes:
+            self.restart(each, await_ready=False)
         unfinished = [each for each in self.nodes if self.kill_during_conversion(each, 60, logged=0)]
         self.assertTrue(unfinished, "no kill came in time")
         victim = unfinished[0]
@@ -184,15 +155,22 @@ class ConversionTest(scale_cluster.ScaleTest):
             self.restart(each)
         for each in self.nodes:
             each.await_conversion()
+            stored_data.assert_version(each, stored_data.OLDEST_SERVING_VERSION)
+        self.assert_intact(churn)
+
+        self.await_balance()
+        self.troupe("upgrade", "finalize")
+        self.restart_all()
+        stored_data.assert_version(victim, node.NEWEST_VERSION)
         self.assert_intact(churn)
 
     def test_a_node_that_is_low_on_space_waits_and_agrees_with_the_converted_ones(self):
         n1, n2, n3 = self.nodes
-        n3.stop()
-        self.restart(n3, f"--disk-reserve={2 * shutil.disk_usage(self.directory).free >> 20}MiB")
-        node.wait_until("n3 is low on space", lambda: "is nearly full" in n3.log())
         churn = self.start_churn()
-        self.troupe("upgrade", "finalize")
+        for each in (n1, n2):
+            each.stop()
+        for each in (n1, n2):
+            self.restart(each)
         n1.await_conversion()
         n2.await_conversion()
         self.assert_intact(churn)

@@ -8,25 +8,38 @@ import tarfile
 import claims
 import cli_jobs
 import node
+import stored_data
 from cli_jobs import NO
 from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
 
 
-class MessagingFormatsTest(cli_jobs.CliJobsTest):
+class FixtureTest(cli_jobs.CliJobsTest):
+    def unpack(self, name):
+        self.fixture = self.path / "fixture"
+        with tarfile.open(os.path.join(node.RUNFILES, f"tests/process/formats/{name}.tgz")) as files:
+            files.extractall(self.fixture)
+
+    def open_directory(self, finalized=False):
+        self.n1.stop()
+        self.n1.data_dir = str(self.fixture / "n1")
+        self.environment["TROUPE_ENDPOINT"] = stored_data.open_directory(self.n1, finalized=finalized).address
+
+
+class MessagingFormatsTest(FixtureTest):
     FORMAT = 10
     # The topics and pools that the first fixtures lack.
     FURTHER = ()
 
     def setUp(self):
         super().setUp()
-        self.fixture = self.path / "fixture"
-        with tarfile.open(os.path.join(node.RUNFILES, f"tests/process/formats/messaging-{self.FORMAT}.tgz")) as files:
-            files.extractall(self.fixture)
+        self.unpack(f"messaging-{self.FORMAT}")
 
     def test_its_directory_is_opened(self):
-        self.n1.stop()
-        self.n1.data_dir = str(self.fixture / "n1")
-        self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
+        self.open_directory()
+        self.assert_has_all(self.n1)
+
+    def test_its_directory_keeps_all_through_an_upgrade(self):
+        self.open_directory(finalized=True)
         self.assert_has_all(self.n1)
 
     def test_its_backup_is_restored(self):
@@ -76,16 +89,8 @@ class MessagingFormat11Test(MessagingFormatsTest):
 class SharedEventRowsTest(MessagingFormatsTest):
     FORMAT = "11-shared"
 
-    def test_its_backup_is_refused_below_cluster_version_11(self):
-        self.n1.stop()
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/messaging-10.tgz")) as files:
-            files.extractall(self.path / "older")
-        self.n1.data_dir = str(self.path / "older" / "n1")
-        self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
-        self.cli("restore", str(self.fixture / "backup"), code=5, says="durable topics that need cluster version 11")
 
-
-class DataRowsTest(SharedEventRowsTest):
+class DataRowsTest(MessagingFormatsTest):
     FORMAT = "11-rows"
     FURTHER = ("large", "sized")
 
@@ -125,7 +130,7 @@ class Release07Test(DataRowsTest):
     FORMAT = "release-0.7"
 
 
-class DamagedPoolTest(cli_jobs.CliJobsTest):
+class DamagedPoolTest(FixtureTest):
     """Release 0.4 stored the member `n` of these pools with an empty name. See formats/make_damaged_pool.py."""
 
     LONG_KEY = "x" * 257
@@ -133,14 +138,14 @@ class DamagedPoolTest(cli_jobs.CliJobsTest):
 
     def setUp(self):
         super().setUp()
-        self.fixture = self.path / "fixture"
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/damaged-pool-0.4.tgz")) as files:
-            files.extractall(self.fixture)
+        self.unpack("damaged-pool-0.4")
 
     def test_the_pools_in_a_directory_read_whole_and_take_updates(self):
-        self.n1.stop()
-        self.n1.data_dir = str(self.fixture / "n1")
-        self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
+        self.open_directory()
+        self.assert_pools_work()
+
+    def test_the_pools_in_a_directory_do_so_after_an_upgrade(self):
+        self.open_directory(finalized=True)
         self.assert_pools_work()
 
     def test_the_pools_in_a_backup_read_whole_and_take_updates(self):
@@ -175,18 +180,12 @@ class DamagedPoolTest(cli_jobs.CliJobsTest):
             self.assertEqual(json.loads(self.cli("pool", "get", pool)), expected)
 
 
-class TombstoneTablesTest(cli_jobs.CliJobsTest):
+class TombstoneTablesTest(FixtureTest):
     """Only tombstone tables are left of the topics and pools of formats/make_tombstones.py."""
 
-    def unpack(self, name):
-        with tarfile.open(os.path.join(node.RUNFILES, f"tests/process/formats/{name}.tgz")) as files:
-            files.extractall(self.path / name)
-        return self.path / name
-
-    def open_directory_of(self, name):
-        self.n1.stop()
-        self.n1.data_dir = str(self.unpack(name) / "n1")
-        self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
+    def setUp(self):
+        super().setUp()
+        self.unpack("tombstones-12")
 
     def assert_numbers_continue(self, at):
         self.assertEqual(self.objects("topic", "list") + self.objects("pool", "states"), [])
@@ -204,10 +203,10 @@ class TombstoneTablesTest(cli_jobs.CliJobsTest):
         self.assertEqual(found, [*((3 * number + 2, number + 3) for number in range(50)), (1, 1)])
 
     def test_its_directory_is_opened_and_backed_up_for_another_number_of_shards(self):
-        self.open_directory_of("tombstones-12")
+        self.open_directory()
         backup = self.path / "backup"
         self.cli("backup", str(backup))
-        self.assertIn('"format":5,', (backup / "MANIFEST").read_text())
+        self.assertIn('"format":7,', (backup / "MANIFEST").read_text())
         self.assert_numbers_continue(self.n1)
         target = self.start_node("--shards=7", name="target")
         self.environment["TROUPE_ENDPOINT"] = target.address
@@ -215,12 +214,12 @@ class TombstoneTablesTest(cli_jobs.CliJobsTest):
         self.assert_numbers_continue(target)
 
     def test_its_backup_is_restored(self):
-        self.cli("restore", str(self.unpack("tombstones-12") / "backup"))
+        self.cli("restore", str(self.fixture / "backup"))
         self.assert_numbers_continue(self.n1)
 
-    def test_its_backup_is_refused_below_cluster_version_12(self):
-        self.open_directory_of("messaging-release-0.4")
-        self.cli("restore", str(self.unpack("tombstones-12") / "backup"), code=5, says="need cluster version 12")
+    def test_its_directory_keeps_all_through_an_upgrade(self):
+        self.open_directory(finalized=True)
+        self.assert_numbers_continue(self.n1)
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ import etcd_api
 import node
 import python_worker
 import scale_cluster
+import stored_data
 from backlogs import Backlog
 
 from troupe.actor.v1 import actor_pb2
@@ -53,7 +54,8 @@ class Release06Test(scale_cluster.ScaleTest):
         """Starts the three recorded nodes at new addresses, and returns n1."""
         for name in ("n1", "n2", "n3"):
             (self.fixture / name).rename(pathlib.Path(self.directory, name))
-            self.add_node()
+        for each in self.add_stored_nodes(3):
+            stored_data.assert_version(each, stored_data.OLDEST_SERVING_VERSION)
         self.assertEqual(self.await_balance().shards, 6)
         return self.named("n1")
 
@@ -63,6 +65,8 @@ class Release06Test(scale_cluster.ScaleTest):
     def test_an_upgrade_and_further_splits_keep_all_of_its_directories(self) -> None:
         n1 = self.open_directories()
         self.troupe("upgrade", "finalize")
+        self.restart_all()
+        stored_data.assert_version(n1, node.NEWEST_VERSION)
         self.troupe("rebalance", "--shards=9")
         self.await_placement("there are 9 shards", lambda placement: placement.shards == 9 and placement.balanced)
         self.assert_has_all_of_the_directories(n1)

@@ -15,6 +15,7 @@ import tarfile
 
 import claims
 import node
+import stored_data
 
 import grpc
 from troupe.kv.v1 import kv_pb2
@@ -44,6 +45,8 @@ class OldServer(grpc.GenericRpcHandler):
 
 
 class UpgradeTest(node.NodeTest):
+    """The manual has today's `troupe export` rescue the keys of a directory that cannot be migrated."""
+
     def cli(self, endpoint, *words, stdin=b""):
         environment = node.clean_environment(TROUPE_ENDPOINT=endpoint, HOME=self.directory)
         done = subprocess.run([node.CLI, *words], input=stdin, env=environment, timeout=2 * node.DEADLINE,
@@ -126,7 +129,7 @@ class MigrationTest(node.NodeTest):
         data = pathlib.Path(n1.data_dir)
         (data / "lost+found").mkdir()
         cluster_id, node_id = re.findall(r'_id = "(\w+)"', (data / "NODE").read_text())
-        n1.start()
+        stored_data.open_directory(n1)
         self.assertRegex(n1.output(), r"%s, generation 3\)\n +cluster +%s\n" % (node_id, cluster_id))
         self.assertEqual(sorted(os.listdir(data)), ["LOCK", "NODE", "STORE", "log", "log.mark", "lost+found", "state"])
         self.assert_serves_all_keys(n1)
@@ -136,14 +139,11 @@ class MigrationTest(node.NodeTest):
         n1.stop()
         self.assertEqual(n1.log().count("migrating from release 0.1: verified 208 keys"), 1)
 
-    def test_the_keys_of_a_finalized_directory_are_converted(self):
+    def test_the_keys_are_converted_and_kept_through_finalizing(self):
         n1, = self.unpack("single")
-        subprocess.run([node.CLI, "--endpoint=" + n1.start().address, "upgrade", "finalize"], check=True,
-                       stdout=subprocess.DEVNULL, env=node.clean_environment(), timeout=node.DEADLINE)
-        n1.await_conversion()
+        stored_data.open_directory(n1).await_conversion()
         self.assert_serves_all_keys(n1)
-        n1.stop()
-        self.assert_serves_all_keys(n1.start())
+        self.assert_serves_all_keys(stored_data.finalize_and_restart(n1))
         self.assert_versions_continue(n1)
 
     def test_a_directory_grows_to_three_nodes_and_survives_the_loss_of_the_first(self):
@@ -160,12 +160,36 @@ class MigrationTest(node.NodeTest):
             nodes = self.unpack("cluster")
             for i in order:
                 join = ["--join=" + self.addresses["n1"]] if i > 0 else []
-                nodes[i].start(*join, listen=self.addresses[nodes[i].name])
+                # The others have no replicas yet, so they wait for the first node's map.
+                nodes[i].start(*join, listen=self.addresses[nodes[i].name], await_ready=i == 0)
+                nodes[i].await_log("migrating from release 0.1" if i == 0 else "waiting to join")
+            for each in nodes:
+                each.await_ready()
             self.await_copies(nodes[0])
             nodes[0].kill()
             self.assert_serves_all_keys(nodes[1])
+            stored_data.assert_version(nodes[1], stored_data.OLDEST_SERVING_VERSION)
             for each in nodes:
                 each.kill()
+
+    def test_a_stopped_cluster_keeps_its_keys_through_finalizing(self):
+        nodes = self.unpack("cluster")
+        for each in nodes:
+            each.start(listen=self.addresses[each.name])
+        self.await_copies(nodes[0])
+        stored_data.finalize(nodes[0])
+        for each in nodes:
+            each.stop()
+        for each in nodes:
+            each.start(listen=self.addresses[each.name])
+        stored_data.assert_version(nodes[0], node.NEWEST_VERSION)
+        self.assert_serves_all_keys(nodes[2])
+
+    def test_the_smallest_directory_keeps_its_key_through_finalizing(self):
+        n1 = self.node()
+        shutil.copytree(os.path.join(RECORDED, "data"), n1.data_dir, copy_function=shutil.copyfile)
+        self.assertEqual(records_of(stored_data.open_directory(n1)), {b"a": (b"1", 1)})
+        self.assertEqual(records_of(stored_data.finalize_and_restart(n1)), {b"a": (b"1", 1)})
 
     def test_sigkill_at_any_rename_or_during_the_cleanup_loses_nothing(self):
         claims.require_ptrace()
@@ -179,7 +203,7 @@ class MigrationTest(node.NodeTest):
                 if not self.is_killed_before_ready(n1, calls, count):
                     break
                 files = files_of(n1.data_dir)
-                committed.add(b"format = 5" in files["NODE"])
+                committed.add(b"format = 2" not in files["NODE"])
                 if b"format = 2" in files["NODE"]:
                     self.assertLessEqual(files_of(original).items(), files.items(), (calls, count))
                 self.assertEqual(records_of(n1.start()), {b"a": (b"1", 1)}, (calls, count))

@@ -10,6 +10,7 @@ import etcd_users
 import node
 import python_worker
 import scale_cluster
+import stored_data
 from backlogs import Backlog
 
 # `charge` gives another result than in the recording, so a run's result shows whether its log was kept.
@@ -49,7 +50,11 @@ class Format15Test(scale_cluster.ScaleTest):
             files.extractall(self.fixture)
 
     def test_its_directory_is_opened(self):
-        self.assert_has_everything(self.node(data_dir="fixture/n1").start(etcd_api.LISTEN))
+        self.assert_has_everything(stored_data.open_directory(self.node(data_dir="fixture/n1"), etcd_api.LISTEN))
+
+    def test_its_directory_keeps_all_through_an_upgrade(self):
+        n1 = stored_data.open_directory(self.node(data_dir="fixture/n1"), etcd_api.LISTEN, finalized=True)
+        self.assert_has_everything(n1)
 
     def test_its_backup_is_restored(self):
         self.assertIn('"format":7,', (self.fixture / "backup/MANIFEST").read_text())

@@ -12,6 +12,7 @@ from typing import Any
 import claims
 import node
 import scale_cluster
+import stored_data
 from workflow_hosts import DRIVERS, HOLD, LANGUAGES, connected, describe, hosting, run_of, send, stored_state
 
 
@@ -36,12 +37,10 @@ class Release07Test(scale_cluster.ScaleTest):
         self.runs = json.loads((self.fixture / "runs.json").read_text())
 
     def test_the_runs_in_its_directory_finish(self) -> None:
-        self.assert_finishes_runs(self.node(data_dir="fixture/n1").start())
+        self.assert_finishes_runs(stored_data.open_directory(self.node(data_dir="fixture/n1")))
 
     def test_the_runs_in_its_directory_finish_after_an_upgrade(self) -> None:
-        n1 = self.node(data_dir="fixture/n1").start()
-        self.troupe("upgrade", "finalize")
-        self.assert_finishes_runs(n1)
+        self.assert_finishes_runs(stored_data.open_directory(self.node(data_dir="fixture/n1"), finalized=True))
 
     def test_the_runs_in_its_backup_finish(self) -> None:
         n1 = self.start_node("--shards=4")

@@ -101,19 +101,24 @@ TEST_F(LineageTest, APeerThatRemembersAProcessOlderThanAllStoredOnesAcceptsTheNo
 }
 
 TEST_F(LineageTest, ARestartWaitsLongerForItsPeersOnASlowNetwork) {
-  const Process node(a_, "b", 1), old(b_, "a", 2);
+  Process peer(b_, "a", 2);
+  const Process node(a_, "b", 1);
   Lineage slow(node.swim, {}, /*token=*/3, /*saved=*/"", kStart, /*probe_period=*/absl::Seconds(2));
-  EXPECT_FALSE(slow.Receive(kStart + absl::Seconds(5), old.Gossip(), std::nullopt).raft_peers.has_value());
-  EXPECT_TRUE(slow.Receive(kStart + absl::Seconds(6), old.Gossip(), std::nullopt).raft_peers.has_value());
+  peer.Take(peer.lineage.Receive(kStart, node.Gossip(), slow.StampFor("b:1")));
+  const Lineage::Stamp answer = peer.lineage.StampFor("a:1");
+  EXPECT_FALSE(slow.Receive(kStart + absl::Seconds(5), peer.Gossip(), answer).raft_peers.has_value());
+  EXPECT_TRUE(slow.Receive(kStart + absl::Seconds(6), peer.Gossip(), answer).raft_peers.has_value());
 }
 
-TEST_F(LineageTest, APeerWithoutStampsIsAcceptedAtOnce) {
+TEST_F(LineageTest, APeerWithoutStampsIsHeardButTakesNoPartInRaft) {
   a_.generation = 0;
   Process node(a_, "b", 1);
-  const Process old(b_, "a", 2);
-  const LineageEffects effects = node.lineage.Receive(kStart, old.Gossip(), std::nullopt);
+  const Process unchecked(b_, "a", 2);
+  LineageEffects effects = node.lineage.Receive(kStart, unchecked.Gossip(), std::nullopt);
   EXPECT_EQ(effects.accepted.size(), 1u);
-  EXPECT_EQ(effects.raft_peers, std::set<std::string>{"b:1"});
+  node.Take(std::move(effects));
+  node.Take(node.lineage.Tick(kStart + absl::Seconds(10)));
+  EXPECT_FALSE(node.has_raft_peer);
 }
 
 }  // namespace

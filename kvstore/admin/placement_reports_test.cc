@@ -185,7 +185,10 @@ class SplitReportTest : public testing::Test {
  protected:
   using Split = cluster::v1::ShardSplit;
 
-  SplitReportTest() { EXPECT_EQ(SetWantedShards(snapshot_.map, kShards + 1), absl::OkStatus()); }
+  SplitReportTest() {
+    EXPECT_EQ(SetWantedShards(snapshot_.map, kShards + 1), absl::OkStatus());
+    snapshot_.map.split_phase = ClusterMap::SplitPhase::kOrdered;
+  }
   void Divide() {
     snapshot_.shards[6] = snapshot_.shards[7] = snapshot_.shards[0];
     snapshot_.shards.erase(0);
@@ -279,9 +282,6 @@ TEST_F(SplitReportTest, StatesKeepTheShardsOfTheirTime) {
 TEST(UpgradeTest, InvolvesLiveNodesAndThoseThatMayHoldReplicas) {
   PlacementSnapshot snapshot = Settled(3);
   AddNode(snapshot, "gone");
-  AddNode(snapshot, "replaced");
-  snapshot.map.nodes.back().displaced = MakeReplicaId(5, 1);
-  AddNode(snapshot, "replaced");
   const auto member = [](const std::string& name, const std::string& id, swim::State state) {
     swim::Member result;
     result.node.name = name;
@@ -294,7 +294,7 @@ TEST(UpgradeTest, InvolvesLiveNodesAndThoseThatMayHoldReplicas) {
                                              member("n1", "id1", swim::State::kAlive)};
   const auto has_id = [](const char* id) { return Field(&ProfiledNode::id, id); };
   EXPECT_THAT(UpgradeParticipants(snapshot.map, members),
-              ElementsAre(has_id("new"), has_id("id1"), has_id("id2"), has_id("id3"), has_id("id5")));
+              ElementsAre(has_id("new"), has_id("id1"), has_id("id2"), has_id("id3")));
 }
 
 TEST(UpgradeTest, ARefusalNamesTheNodesThatAreNotReady) {

@@ -22,14 +22,14 @@ std::vector<raft::ReplicaId> Ids(std::string_view names) {
 
 // The first voter leads.
 struct Scenario {
-  std::string voters, learners, target, dead, behind, fetching, unfit, drained, legacy;
+  std::string voters, learners, target, dead, behind, fetching, unfit, drained;
   char preferred = '-';
   bool new_leader = false;
 
   MemberStatus Member(char name, bool voter) const {
     const auto in = [name](const std::string& names) { return names.find(name) != std::string::npos; };
-    return {Id(name),   voter,      !in(dead),      !in(dead) && !in(behind) && !in(fetching),
-            !in(unfit), in(legacy), /*lags=*/false, in(fetching)};
+    return {Id(name),   voter,          !in(dead),   !in(dead) && !in(behind) && !in(fetching),
+            !in(unfit), /*lags=*/false, in(fetching)};
   }
   GroupStatus Status() const {
     GroupStatus group{.leader = Id(voters[0]), .liveness_known = !new_leader};
@@ -126,7 +126,6 @@ TEST(SuccessorTest, OnlyAStoppingLeaderSettlesForAnUnfitOrDrainedVoter) {
   EXPECT_EQ(Successor(TransferReason::kUnfit, {.unfit = "ab", .drained = "c"}), '-');
   EXPECT_EQ(Successor(TransferReason::kStopping, {.unfit = "ab", .drained = "c"}), 'c');
   EXPECT_EQ(Successor(TransferReason::kStopping, {.dead = "c", .unfit = "b"}), 'b');
-  EXPECT_EQ(Successor(TransferReason::kStopping, {.legacy = "b"}), 'c');
 }
 
 TEST(SuccessorTest, LeadershipDoesNotReturnToALeavingVoter) {

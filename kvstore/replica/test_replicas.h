@@ -198,7 +198,7 @@ class ReplicaCluster {
     to.disk.disk().writer.TakeState(kShard, [&to, view = std::shared_ptr<StateView>(*std::move(view)),
                                              reply = std::move(reply)](StateId state) mutable {
       StateView::Piece all = view->Read("", SIZE_MAX).value();
-      StateChange change{.applied = view->applied(), .answers = all.answers};
+      StateChange change{.applied = view->applied(), .answers = all.answers, .layout = view->layout()};
       for (KeyRecord& record : all.records) {
         change.writes.push_back({record.key, record.record.value, record.record.version, record.record.expires});
       }

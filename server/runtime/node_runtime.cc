@@ -300,6 +300,8 @@ absl::Status NodeRuntime::AwaitReady() {
   LOG(INFO) << waiting.message();
   ReportNotReady(std::string(waiting.message()));
   const auto report = [&](const absl::Status& reason) {
+    // The membership logs the problems of a join.
+    LOG_IF(WARNING, node_->raises_version() && reason.message() != waiting.message()) << reason.message();
     waiting = reason;
     ReportNotReady(std::string(reason.message()));
     grpc_->RejectWhileJoining(*api_, reason);

@@ -531,8 +531,10 @@ TEST_F(KeyspaceHostTest, RenewsAndDeletesOnAFullDisk) {
   for (const EtcdWrite& write : {RenewalOf(1), DeletionOf("a"), ChangeOf(EtcdAdminChange::DELETE)})
     EXPECT_TRUE(Write(write).ok());
   simulator_.RunFor(absl::Seconds(1));
-  const ScanShard scan{.request = {.max_entries = 1, .kind = SystemKind::kEtcd}};
-  EXPECT_TRUE(Await(router_.Scan(0, scan, kDefaultTimeout)).value().entries.empty());
+  const ScanShard scan{.request = {.max_entries = 2, .max_bytes = 1000, .kind = SystemKind::kEtcd}};
+  const std::vector<KeyRecord> rows = Await(router_.Scan(0, scan, kDefaultTimeout)).value().entries;
+  ASSERT_EQ(rows.size(), 1U);
+  EXPECT_EQ(rows.front().key, RowKeys(kDefaultKeyspace).Head()) << "the head keeps the deleted keyspace's revision";
   EXPECT_TRUE(host_->Owned().empty());
 }
 

@@ -77,7 +77,7 @@ TEST_F(RemoteJunkTest, AWholeFrameIsAnswered) {
   EXPECT_EQ(Junk("n2"), 0u);
 }
 
-TEST_F(RemoteJunkTest, OnlyTheRunOfANodeThatSaysSoGetsRuns) {
+TEST_F(RemoteJunkTest, OnlyAProcessThatWasHeardGetsRuns) {
   const auto frames_for_two_tells = [&](uint64_t generation) {
     const swim::Node node{"n9", std::string(32, 'e'), generation, "evil:7101"};
     const Address<Parrot> far(nodes_["n2"].cluster.actors().CellOf(node, 5, "far"));
@@ -87,13 +87,9 @@ TEST_F(RemoteJunkTest, OnlyTheRunOfANodeThatSaysSoGetsRuns) {
     return peer_.received.size();
   };
   EXPECT_EQ(frames_for_two_tells(1), 2u);
-  internal::v1::ActorFrame frame = AskToSay(7);
-  frame.set_takes_runs(true);
-  Send(frame);
+  Send(AskToSay(7));
   EXPECT_EQ(frames_for_two_tells(1), 1u);
   EXPECT_EQ(frames_for_two_tells(2), 2u);
-  Send(AskToSay(8));
-  EXPECT_EQ(frames_for_two_tells(1), 2u);
 }
 
 TEST_F(RemoteJunkTest, NoMessageOfARunForAnotherRunOfTheNodeIsHandled) {

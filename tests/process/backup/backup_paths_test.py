@@ -31,14 +31,10 @@ class BackupPathsTest(node.NodeTest):
     def start_with_keys(self, shards, megabytes):
         self.n1 = self.start_node(f"--shards={shards}")
         self.backup = pathlib.Path(self.directory, "backup")
-        node.wait_until("the rows are ordered", lambda: "troupe_replicas_unconverted 0" in self.metrics())
         for i in range(100):
             self.put(b"key%d" % i, b"value%d" % i)
         for i in range(megabytes):
             self.put(b"key%d{large}" % i, os.urandom(MEGABYTE))
-
-    def metrics(self):
-        return self.n1.http("/metrics")[2].decode()
 
     def put(self, key, value):
         self.n1.kv.Set(kv_pb2.SetRequest(key=key, value=value), timeout=node.DEADLINE)

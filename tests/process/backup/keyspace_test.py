@@ -111,7 +111,10 @@ class BackupTest(KeyspaceCase):
     def test_a_killed_restore_stays_closed_and_a_repeated_one_keeps_later_writes(self):
         target, client = self.serve("target")
         self.kill_after("LoadKeyspace", 1, target, "restore", self.backup)
-        self.assert_closed(client)
+        # The whole cluster is closed until its restore has finished, which etcd's clients see as a lack of a leader.
+        for call in (client.Range, client.Put):
+            etcd_api.assert_error(self, "UNAVAILABLE", "no leader", call, key=b"a")
+        self.assertEqual(self.keyspaces(target)["default"]["state"], "loading")
         self.assertIn("--again", self.troupe(target, "restore", self.backup, code=REFUSED))
         self.kill_after("OpenKeyspace", 1, target, "restore", self.backup, "--again")
         said = self.troupe(target, "backup", self.backup.with_name("partial"), "--allow-incomplete")

@@ -20,7 +20,7 @@ class StatusTest(scale_cluster.ScaleTest):
         [n1] = self.create_cluster(1, shards=3, zones="a")
         self.assertEqual(self.warnings(), "")
         self.assertEqual((self.metric("replication_factor"), self.metric("zone_quorum")), (0, 0))
-        node.wait_until("all replicas are converted", lambda: n1.metric("troupe_replicas_unconverted") == 0)
+        self.assertEqual(n1.unconverted_replicas(), 0)
         n1.stop()
         self.assertNotIn("converted map", n1.log())
 

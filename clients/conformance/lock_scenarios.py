@@ -1,16 +1,25 @@
 """A lock never has two holders who both believe that they hold it."""
 
+import concurrent.futures
 import os
 import signal
 import time
+from collections.abc import Callable
+from typing import Any
 
+import grpc
 import node
+from call_proxy import CallProxy, status_of
 from lossy_proxy import LossyProxy
 from scenario import Scenario
 from sdk_driver import Command, Driver, Fields
 from sdk_profile import SDK, needs, slow
 
+from troupe.internal.v1 import peer_pb2
 from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc
+
+# Gets an Acquire. Returns the error with which it ends, or None to pass it on to the node.
+Step = Callable[[Any], peer_pb2.StatusDetails | None]
 
 
 @needs("locks")
@@ -103,6 +112,68 @@ class LockTest(Scenario, node.NodeTest):
         held = holder.send("held", name=self.name, wait=False)
         holder.send_signal(signal.SIGCONT)
         self.assertFalse(held.result()["held"])
+
+
+@needs("locks")
+class SharedLeaseTest(Scenario):
+    """`client` reaches a node through a proxy, where each of its next calls of Acquire takes one of `steps`."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        target = self.cluster.nodes[0]
+        self.locks = coordination_pb2_grpc.LockServiceStub(target.channel)
+        self.steps: list[Step] = []
+        self.client = self.start_driver([self.enterContext(CallProxy(target, self._intercept)).address])
+        self.lease = self.client.call("grant", ttl_ms=60000)["lease"]
+
+    def _intercept(self, path: str, request: Any) -> peer_pb2.StatusDetails | None:
+        return self.steps.pop(0)(request) if path.endswith("/Acquire") and self.steps else None
+
+    def join_just_before_a_release(self, request: Any) -> None:
+        """The join finds another user of the lease in the queue, who has left when the node reads the queue."""
+        place = {"name": request.name, "lease": request.lease}
+        other = self.locks.Acquire(coordination_pb2.AcquireLockRequest(**place), timeout=node.DEADLINE)
+        self.locks.Acquire(request, timeout=node.DEADLINE)
+        self.locks.Release(coordination_pb2.ReleaseLockRequest(**place, token=other.entry.token), timeout=node.DEADLINE)
+
+    def assert_acquires(self) -> None:
+        lock = self.client.call("lock", name=self.name, lease=self.lease)
+        self.assertEqual(self.steps, [])
+        self.assertEqual(self.peer.call("get", key=lock.bytes("key"))["version"], lock["token"])
+        self.client.call("unlock", name=self.name)
+        self.assertFalse(self.peer.call("get", key=lock.bytes("key"))["found"])
+
+    def test_a_caller_joins_again_whenever_another_user_has_just_left(self) -> None:
+        self.steps = [self.join_just_before_a_release] * 3
+        self.assert_acquires()
+
+    def test_a_caller_joins_again_if_another_user_has_left_before_its_retry(self) -> None:
+        def lose_answer(request: Any) -> peer_pb2.StatusDetails:
+            self.join_just_before_a_release(request)
+            return status_of(grpc.StatusCode.UNKNOWN)
+
+        self.steps = [lose_answer]
+        self.assert_acquires()
+
+    def test_a_caller_fails_if_the_lease_has_just_ended(self) -> None:
+        def revoke(request: Any) -> None:
+            coordination_pb2_grpc.LeaseServiceStub(self.cluster.nodes[0].channel).Revoke(
+                coordination_pb2.RevokeLeaseRequest(lease=request.lease), timeout=node.DEADLINE)
+
+        self.steps = [revoke]
+        self.assert_fails(self.client.send("lock", name=self.name, lease=self.lease), "NOT_FOUND")
+
+    def test_callers_in_one_process_all_get_the_lock_and_exclude_each_other(self) -> None:
+        def count() -> None:
+            for _ in range(3):
+                self.client.call("lock", name=self.name, lease=self.lease)
+                self.peer.call("set", key=self.key, value=self.peer.call("get", key=self.key).bytes("value") + b"x")
+                self.client.call("unlock", name=self.name)
+
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            for caller in [pool.submit(count) for _ in range(4)]:
+                caller.result()
+        self.assertEqual(self.peer.call("get", key=self.key).bytes("value"), b"x" * 12)
 
 
 @needs("locks")

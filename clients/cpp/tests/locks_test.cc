@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -129,6 +130,44 @@ TEST_F(SingleNodeTest, ASecondAcquisitionUnderOneLeaseNeitherUsesNorReleasesTheP
   EXPECT_THAT(MessageOf(second), HasSubstr("already holds or awaits lock"));
   EXPECT_FALSE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
   EXPECT_TRUE(node_.release.Requests().empty());
+}
+
+TEST_F(SingleNodeTest, AJoinIsRepeatedUnderANewIdIfAnotherUserOfTheLeaseHasJustLeft) {
+  node_.acquire.Set([](size_t number, const auto&, auto& response) {
+    if (number % 3 < 2) return grpc::Status(grpc::NOT_FOUND, "no longer in the queue");
+    return Parse("acquired: true entry { token: 5 lease: 9 } holder { token: 5 }", response);
+  });
+  node_.describe.Set(Answers(""));
+  ASSERT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).status(), absl::OkStatus());
+  EXPECT_TRUE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
+  std::set<std::string> ids;
+  for (const auto& request : node_.acquire.Requests()) ids.insert(IdOf(request));
+  EXPECT_EQ(ids.size(), 6);
+  EXPECT_EQ(node_.describe.Requests().at(0).lease(), 9);
+  EXPECT_TRUE(node_.release.Requests().empty());
+}
+
+TEST_F(SingleNodeTest, AJoinIsNotRepeatedUnlessTheLeaseIsKnownToExist) {
+  node_.acquire.Set(Fails(grpc::NOT_FOUND));
+  node_.describe.Set(Fails(grpc::NOT_FOUND));
+  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).status().code(), StatusCode::kNotFound);
+  std::stop_source cancel;
+  node_.describe.Set([&, cancel](size_t, const auto&, auto&) mutable {
+    cancel.request_stop();
+    return node_.Hang();
+  });
+  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient, .cancel = cancel.get_token()}).status().code(),
+            StatusCode::kCancelled);
+  EXPECT_EQ(node_.acquire.Requests().size(), 2);
+  EXPECT_TRUE(node_.release.Requests().empty());
+}
+
+TEST_F(SingleNodeTest, RepeatedJoinsShareOneTimeout) {
+  node_.acquire.Set(Fails(grpc::NOT_FOUND));
+  node_.describe.Set(Answers(""));
+  ASSERT_TRUE(client_.leases().Describe(9, false, kPatient).ok());  // connecting must not use up the timeout
+  EXPECT_EQ(client_.locks().TryLock("l", 9, "", absl::Milliseconds(300)).status().code(),
+            StatusCode::kDeadlineExceeded);
 }
 
 TEST_F(SingleNodeTest, APlaceThatCouldNotBeLeftIsLeftBeforeTheNextAttempt) {

@@ -1,6 +1,6 @@
 import type { Caller, CallOptions } from "./caller.js";
 import { hasCode, invalid, TroupeError } from "./errors.js";
-import { type LockEntry, LockService } from "./gen/troupe/kv/v1/coordination_pb.js";
+import { LeaseService, type LockEntry, LockService } from "./gen/troupe/kv/v1/coordination_pb.js";
 import { Kv } from "./kv.js";
 import { Lease } from "./lease.js";
 import { ownPlace, type Place, sharedPlace } from "./lock-place.js";
@@ -30,6 +30,7 @@ export interface Lock {
 }
 
 const { observe } = LockService.method;
+const { describe } = LeaseService.method;
 const DEFAULT_TTL_MS = 10_000;
 // A frozen node is noticed only when a poll is overdue, so this bounds how long it can delay a handover.
 const POLL_MS = 3000;
@@ -58,6 +59,21 @@ export async function acquireLock(
   let request: LockRequest | undefined;
   let lock: Lock | undefined;
   let contended = false;
+  const poll = async (waitMs: number): Promise<boolean> => {
+    for (;;) {
+      request ??= new LockRequest(caller, lease, name, value);
+      try {
+        return await request.poll(waitMs, { ...options, timeoutMs: timeLeft() });
+      } catch (error) {
+        if (request.entry || !hasCode(error, "NOT_FOUND")) throw error;
+      }
+      request.end();
+      request = undefined;
+      // Either the lease has ended, and this throws, or another of its users has left the place during the poll.
+      await caller.call(describe, { lease: lease.id }, { ...options, timeoutMs: timeLeft() }, { kind: "read" });
+      if (performance.now() >= deadline) return false;
+    }
+  };
   try {
     do {
       if (!request?.entry) await place.settleOrphans?.({ ...options, timeoutMs: timeLeft() });
@@ -74,8 +90,7 @@ export async function acquireLock(
           request = undefined;
         }
       } else {
-        request ??= new LockRequest(caller, lease, name, value);
-        acquired = await request.poll(waitMs, { ...options, timeoutMs });
+        acquired = await poll(waitMs);
       }
       if (lease.signal.aborted) throw new TroupeError("ABORTED", "the lock's lease was lost; raise ttlMs or retry");
       if (acquired && request?.entry) return (lock = hold(caller, place, request.entry));

@@ -173,6 +173,30 @@ test("the place of another user of the lease is neither used nor released, but w
   assert.notDeepEqual(first?.request_id, second?.request_id);
 });
 
+test("an attempt joins again under a new ID if another user of the lease has just left", async (t) => {
+  const { client, calls, requests, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  const codes = [5];
+  answers.Acquire = () => (codes.length > 0 ? { status: { code: codes.shift() } } : undefined);
+  assert.equal((await client.tryLock("job", { lease }))?.token, 7n);
+  assert.deepEqual(calls, ["Grant", "Acquire", "Describe", "Acquire"]);
+  const [, first, , next] = requests as { request_id?: { sequence: string; first_unacked: string } }[];
+  assert.notEqual(next?.request_id?.sequence, first?.request_id?.sequence);
+  assert.equal(next?.request_id?.first_unacked, next?.request_id?.sequence);
+});
+
+test("an attempt does not join again if its lease has ended, or its own entry is gone", async (t) => {
+  const { client, calls, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  answers.Acquire = answers.Describe = () => ({ status: { code: 5 } });
+  await assert.rejects(client.lock("job", { lease }), { code: "NOT_FOUND" });
+  assert.deepEqual(calls, ["Grant", "Acquire", "Describe"]);
+  const script = [{ message: { entry: { token: "3" } }, status: {} }, { status: { code: 5 } }];
+  answers.Acquire = () => script.shift();
+  await assert.rejects(client.lock("job", { lease }), { code: "NOT_FOUND" });
+  assert.deepEqual(calls.slice(3), ["Acquire", "Acquire", "Release"]);
+});
+
 test("a waiter keeps its place when the node has forgotten its request, unless the token has changed", async (t) => {
   const { client, calls, answers } = start(t);
   const lease = await client.grantLease(TTL_MS);

@@ -21,6 +21,7 @@ namespace {
 constexpr absl::Duration kLockPoll = absl::Seconds(3);
 constexpr size_t kMaxOrphanedPlaces = 1024;
 
+using LeaseStub = kv::v1::LeaseService::Stub;
 using LockStub = kv::v1::LockService::Stub;
 
 absl::Duration NextPoll(absl::Time until) { return std::clamp(until - absl::Now(), absl::ZeroDuration(), kLockPoll); }
@@ -53,7 +54,7 @@ class LockAcquisition {
   // Unless it acquires the lock, it leaves the queue. The wait and the timeout for joining count from `start`.
   absl::StatusOr<LockApi::Attempt> Run(absl::Time start, const std::stop_token& cancel) {
     if (cancel.stop_requested()) return absl::CancelledError("cancelled");
-    absl::Status status = Poll(absl::ZeroDuration(), start + options_.timeout - absl::Now(), cancel);
+    absl::Status status = Join(start + options_.timeout, cancel);
     if (holder_if_in_use_.has_value()) return LockApi::Attempt{false, *holder_if_in_use_};
     // A node can also fail with UNAVAILABLE after the lease has joined.
     if (!status.ok() && !(sent_ && (OutcomeUnknown(status) || IsRetryable(status)))) return status;
@@ -92,6 +93,21 @@ class LockAcquisition {
 
  private:
   LockApi::Entry EntryOf(const kv::v1::LockEntry& wire) const { return LockEntryFromWire(request_.name(), wire); }
+
+  // NOT_FOUND from a node means that the lease has ended, or that another of its users has left the place during the
+  // poll. Under the same ID, the shard would only repeat that it has not joined.
+  absl::Status Join(absl::Time deadline, const std::stop_token& cancel) {
+    kv::v1::DescribeLeaseRequest describe;
+    describe.set_lease(stay_.lease);
+    while (true) {
+      absl::Status status = Poll(absl::ZeroDuration(), deadline - absl::Now(), cancel);
+      if (!absl::IsNotFound(status) || lease_in_use()) return status;
+      sent_ = false;
+      const auto lease = calls_.Call(&LeaseStub::Describe, describe, {.timeout = deadline - absl::Now()}, cancel);
+      if (!lease.ok()) return lease.status();
+      stay_.id = ids_.Take();
+    }
+  }
 
   absl::Status Poll(absl::Duration hold, absl::Duration timeout, const std::stop_token& cancel) {
     const absl::Time until = absl::Now() + hold;
@@ -161,7 +177,7 @@ class LockAcquisition {
   kv::v1::AcquireLockRequest request_;
   std::optional<kv::v1::AcquireLockResponse> last_;
   std::optional<LockApi::Entry> holder_if_in_use_;
-  bool sent_ = false;
+  bool sent_ = false;  // whether a request may have joined the queue
   bool orphaned_ = false;
 };
 

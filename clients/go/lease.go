@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
@@ -24,6 +25,8 @@ type Lease struct {
 
 	client *Client
 	held   *tenure
+	// For each lock that is held or awaited, a channel that is closed when that is over.
+	places *sync.Map
 	// The acquisitions that could not leave their queues.
 	orphans *orphanSet
 }
@@ -41,7 +44,7 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 		if err != nil {
 			return nil, err
 		}
-		l := &Lease{ID: LeaseID(response.Lease), client: c, orphans: &orphanSet{}}
+		l := &Lease{ID: LeaseID(response.Lease), client: c, places: &sync.Map{}, orphans: &orphanSet{}}
 		granted := fromMillis(response.TtlMs)
 		// A grant that was slow, or was retried, may have used up its TTL, or even have expired.
 		for err == nil && time.Since(sent) > granted/2 {

@@ -66,20 +66,29 @@ func (c *Client) lock(ctx context.Context, name string, value []byte, ttl, poll 
 }
 
 // Lock is Client.Lock under this lease. A lease has one place in a lock's queue, so a second call for the same name
-// waits until the first has left that place, whichever client has made it. Such calls are served in no particular order.
+// waits for the Unlock of the first, even if that has lost the lock. It also waits while another client has that place.
+// Several calls that wait under one lease are served in no particular order.
 func (l *Lease) Lock(ctx context.Context, name string) (*Lock, error) {
 	return l.Campaign(ctx, name, nil)
 }
 
 // Campaign is Lease.Lock with a value, which shows in Client.Observe.
 func (l *Lease) Campaign(ctx context.Context, name string, value []byte) (*Lock, error) {
+	vacate, err := l.takePlace(ctx, name)
+	if err != nil {
+		return nil, err
+	}
 	if err := l.settleOrphans(ctx, name); err != nil {
+		vacate()
 		return nil, err
 	}
 	// Leaving the queue may poll again, after this call has returned.
 	a := &acquisition{lease: l, name: name, value: bytes.Clone(value)}
 	lock, err := a.run(ctx, lockPoll)
-	leave := sync.OnceValue(a.leaveOrOrphan)
+	leave := sync.OnceValue(func() error {
+		defer vacate()
+		return a.leaveOrOrphan()
+	})
 	if err != nil {
 		cleanUp(ctx, func() { _ = leave() })
 		return nil, err
@@ -112,6 +121,29 @@ func placeName(name string) string {
 		return name
 	}
 	return "{" + name + "}"
+}
+
+// takePlace waits until no other caller in this client uses the lease's place in the lock's queue. A node would let the
+// next caller in as soon as the holder's key is deleted, whereas Lease.Lock promises to wait for the Unlock.
+func (l *Lease) takePlace(ctx context.Context, name string) (vacate func(), err error) {
+	name = placeName(name)
+	vacated := make(chan struct{})
+	for {
+		other, taken := l.places.LoadOrStore(name, vacated)
+		if !taken {
+			return func() {
+				l.places.Delete(name)
+				close(vacated)
+			}, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, interrupted(ctx)
+		case <-l.held.Done():
+			return nil, context.Cause(l.held)
+		}
+	}
 }
 
 // hold reads the lock's key after each third of the TTL. A watch would slow the writes of the key's shard.

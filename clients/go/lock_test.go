@@ -167,6 +167,18 @@ func TestOneLeaseHoldsALockOnce(t *testing.T) {
 	must(0, second.Context().Err())
 }
 
+func TestNextCallerWaitsForTheUnlockOfAHolderThatHasLostItsKey(t *testing.T) {
+	n, lease := sharedLockNode(t, func(*lockNode) {})
+	n.version.Store(0)
+	first := must(lease.Lock(t.Context(), "job"))
+	n.version.Store(0)
+	if _, err := lease.Lock(within(t, 200*time.Millisecond), "{job}"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatal(err)
+	}
+	must(0, first.Unlock(t.Context()))
+	must(lease.Lock(within(t, silenceLimit), "job"))
+}
+
 func TestFailedWaitGivesUpItsPlaceUnderASharedLease(t *testing.T) {
 	n, lease := sharedLockNode(t, func(*lockNode) {})
 	n.version.Store(0)
@@ -277,10 +289,15 @@ func TestPlaceThatCouldNotBeReleasedDoesNotBlockTheNextLock(t *testing.T) {
 }
 
 func TestWaiterReleasesThePlaceThatTheHolderCouldNot(t *testing.T) {
+	refuseRetry := make(chan struct{})
 	n, lease := sharedLockNode(t, func(n *lockNode) {
 		release := n.release
 		n.release = func(r *kvv1.ReleaseLockRequest) error {
-			if n.releases.Load() == 1 {
+			switch n.releases.Load() {
+			case 1:
+				return statusWith(codes.Unauthenticated).Err()
+			case 2:
+				<-refuseRetry
 				return statusWith(codes.PermissionDenied).Err()
 			}
 			return release(r)
@@ -288,12 +305,14 @@ func TestWaiterReleasesThePlaceThatTheHolderCouldNot(t *testing.T) {
 	})
 	n.version.Store(0)
 	first := must(lease.Lock(t.Context(), "job"))
-	failed := make(chan error, 1)
-	go func() { failed <- errOf(lease.Lock(t.Context(), "job")) }()
-	await(t, "it waits", func() bool { return n.reads.Load() > 0 })
 	if err := first.Unlock(t.Context()); !errors.Is(err, ErrDenied) {
 		t.Fatal(err)
 	}
+	await(t, "the release is retried", func() bool { return n.releases.Load() == 2 })
+	failed := make(chan error, 1)
+	go func() { failed <- errOf(lease.Lock(t.Context(), "job")) }()
+	await(t, "it waits", func() bool { return n.reads.Load() > 0 })
+	close(refuseRetry)
 	if err := next(t, failed); err != nil || n.version.Load() <= first.Token {
 		t.Fatal(err, n.version.Load())
 	}

@@ -25,7 +25,10 @@ absl::Status NoSuchPosition(const Routes& routes, uint32_t position) {
 
 absl::StatusOr<ShardId> ShardOfMoment(const Routes& routes, uint64_t moment) {
   const ShardMap map = routes.shard_map();
-  if (map.IsValid(ShardOfView(moment))) return ShardOfView(moment);
+  const ShardId shard = ShardOfView(moment);
+  // The caller may have heard of a split before this node, but only of one that was ordered.
+  const bool may_exist = routes.shared_map()->wanted_shards > 0 ? map.IsValid(shard) : shard < map.end();
+  if (may_exist) return shard;
   return absl::AbortedError("the read snapshot is unknown; read the shard again");
 }
 

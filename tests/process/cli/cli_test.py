@@ -520,7 +520,7 @@ class InputTest(CliTest):
 
     def test_a_script_in_latin_1_stops_before_it_stores_wrong_bytes(self):
         script = "# names\nset name Müller\n".encode("latin-1")
-        self.assert_ends(USAGE, stdin=script, says=b"line 2: the input is not UTF-8")
+        self.assert_ends(USAGE, stdin=script, says=b"line 2: error: the input is not UTF-8")
         self.assert_prints(b"", "list")
 
     def test_unreadable_standard_input_is_an_error(self):

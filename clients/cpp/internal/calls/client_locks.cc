@@ -21,7 +21,7 @@ namespace {
 constexpr absl::Duration kLockPoll = absl::Seconds(3);
 constexpr size_t kMaxOrphanedPlaces = 1024;
 
-using LeaseStub = kv::v1::LeaseService::Stub;
+using LeaseServiceStub = kv::v1::LeaseService::Stub;
 using LockStub = kv::v1::LockService::Stub;
 
 absl::Duration NextPoll(absl::Time until) { return std::clamp(until - absl::Now(), absl::ZeroDuration(), kLockPoll); }
@@ -103,7 +103,8 @@ class LockAcquisition {
       absl::Status status = Poll(absl::ZeroDuration(), deadline - absl::Now(), cancel);
       if (!absl::IsNotFound(status) || lease_in_use()) return status;
       sent_ = false;
-      const auto lease = calls_.Call(&LeaseStub::Describe, describe, {.timeout = deadline - absl::Now()}, cancel);
+      const auto lease =
+          calls_.Call(&LeaseServiceStub::Describe, describe, {.timeout = deadline - absl::Now()}, cancel);
       if (!lease.ok()) return lease.status();
       stay_.id = ids_.Take();
     }

@@ -64,7 +64,7 @@ absl::StatusOr<uint64_t> RaiseRevisions(CommandCall call, const BackupManifest& 
   uint64_t highest = call.invocation.NumberOf("--above-revision", 0);
   for (const BackupManifest::Shard& shard : manifest.shards()) highest = std::max(highest, shard.revision());
   absl::StatusOr<uint64_t> raised;
-  const absl::Status status = patience.Try([&] {
+  absl::Status status = patience.Try([&] {
     raised = call.api.backup().RaiseRevisions(highest, patience.left());
     return raised.status();
   });

@@ -47,7 +47,9 @@ class OldClusterFixture : public ClusterFixture {
     cluster_.on_open = [saved = is_version_5 ? "" : EncodeSavedMap(map), opened = std::set<std::string>()](
                            const std::string& name, const Disk& disk) mutable {
       const LogWrite write{.shard = kMapShard, .sync = true, .cluster_map = saved};
-      if (opened.insert(name).second) ASSERT_TRUE(disk.logs.Write({&write}, /*sync=*/true).ok());
+      if (opened.insert(name).second) {
+        ASSERT_TRUE(disk.logs.Write({&write}, /*sync=*/true).ok());
+      }
     };
   }
 
@@ -64,7 +66,9 @@ class OldClusterFixture : public ClusterFixture {
       for (int i = 0; i < kKeys; ++i) EXPECT_EQ(cluster_.Get(name, absl::StrCat("key", i)), absl::StrCat(i));
       EXPECT_TRUE(cluster_.Set(name, "new", name).ok());
     }
-    if (nodes == kThreeNodes) EXPECT_TRUE(Eventually([&] { return cluster_.NodesMayFail("n1") == 1; }));
+    if (nodes == kThreeNodes) {
+      EXPECT_TRUE(Eventually([&] { return cluster_.NodesMayFail("n1") == 1; }));
+    }
   }
 
   uint64_t old_epoch_ = 0;

@@ -14,6 +14,7 @@ namespace {
 
 constexpr Duration kPause = absl::Milliseconds(200);
 constexpr Duration kPullTimeout = absl::Seconds(2);
+constexpr Duration kLeaveTimeout = absl::Seconds(2);
 constexpr Duration kRaiseFormatTimeout = absl::Minutes(1);
 // While replicas move, the map changes many times a second. Tombstones make it safe to restart from an older one.
 constexpr Duration kSaveInterval = absl::Seconds(1);
@@ -158,7 +159,10 @@ void Placement::Handle(TakeMap taken, Context& context) {
 // Only an earlier release offers such a map. A node that has a newer one ignores it.
 void Placement::RefuseIfTooOld(const ClusterMap& offered) const {
   if (map_.epoch > 0 || offered.version >= kOldestServingVersion) return;
-  host_.refused(EarlierReleaseError(host_.raise->last_earlier_peer()));
+  // Otherwise the cluster would report this node as dead.
+  host_.cluster.Leave(kLeaveTimeout)
+      .Then([refused = host_.refused,
+             error = EarlierReleaseError(host_.raise->last_earlier_peer())](const absl::Status&) { refused(error); });
 }
 
 void Placement::Handle(LookAtMap, Context& context) {

@@ -37,7 +37,12 @@ std::string LiveNodeNames(const TroupeNode& node) {
   return absl::StrJoin(alive, ", ");
 }
 
-Problem RaisingProblem(TroupeNode& node) {
+Problem RaisingProblem(TroupeNode& node, bool overdue) {
+  if (!overdue) {
+    return {.summary = absl::StrCat("node ", node.identity().name,
+                                    " is running and about to raise its cluster to version ", kOldestServingVersion),
+            .remedy = "try again in a moment"};
+  }
   // On a full disk, for example, the other nodes would be no help.
   for (const auto& [subject, problem] : node.health().Problems()) {
     if (problem.own) return problem;
@@ -59,7 +64,7 @@ Problem FormingProblem(const TroupeNode& node, uint32_t awaited_nodes) {
 
 std::optional<Problem> JoinProblem(TroupeNode& node, Instant started) {
   const bool overdue = node.system().executor().Now() - started >= kShardMapOverdue;
-  if (node.raises_version()) return overdue ? std::optional(RaisingProblem(node)) : std::nullopt;
+  if (node.raises_version()) return RaisingProblem(node, overdue);
   if (const uint32_t awaited = overdue ? node.map().awaited_nodes : 0) return FormingProblem(node, awaited);
   const std::map<std::string, Problem> problems = node.health().Problems();
   if (const auto found = problems.find(MemberNews::kJoinSubject); found != problems.end()) return found->second;

@@ -8,13 +8,16 @@ from unittest import mock
 import claims
 import etcd_api
 import node
+import stored_data
 from bank_workloads import Bank
 from coordination_client import FailoverClient
 from coordination_workloads import Workload, WorkloadTest
+from large_cluster import LargeClusterTest, listed
 from released_sdk import ReleasedSdkLoad
 from unfinished_reads import UnfinishedReads
 
 from troupe.actor.v1 import actor_pb2
+from troupe.cluster.v1 import cluster_pb2
 
 OLD, NEW = os.path.join(os.environ["OLD_PROGRAMS"], "troupe-node"), node.NODE
 OLD_PYTHON_SDK = os.path.join(os.environ["OLD_PROGRAMS"], "python")
@@ -94,6 +97,42 @@ class MixedClusterTest(WorkloadTest):
         self.troupe("verify", "--full")
         sdk_load.close()
         bank.close()
+
+
+class OldClusterTest(LargeClusterTest):
+    """The previous release runs a cluster whose version is too low for today's."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        with mock.patch.object(node, "NODE", OLD):
+            self.add_stored_nodes(3)
+        self.await_copies(self.nodes[0])
+
+    def assert_exits_with_the_remedy(self, refused: node.Node) -> None:
+        self.assertEqual(refused.wait(), 1)
+        self.assertRegex(refused.log(), r"node n\d runs an earlier release.*\n  stop all nodes")
+
+    def test_an_upgraded_node_exits_and_can_run_the_previous_release_again(self) -> None:
+        n3 = self.nodes[2]
+        n3.stop()
+        self.assert_exits_with_the_remedy(self.restart(n3, await_ready=False))
+        self.assertEqual(stored_data.directory_format(n3), 8)
+        with mock.patch.object(node, "NODE", OLD):
+            self.restart(n3)
+        self.await_copies(n3)
+        self.assert_has_recorded_writes(listed(n3.kv, b""))
+        self.assertEqual(self.status().cluster_version, 8)
+
+    def test_a_new_node_exits_and_leaves_the_cluster_healthy(self) -> None:
+        self.assert_exits_with_the_remedy(self.add_node(await_ready=False))
+
+        def state_of_n4() -> int:
+            members = self.nodes[0].cluster.ListMembers(cluster_pb2.ListMembersRequest(), timeout=node.DEADLINE).members
+            return next(member.state for member in members if member.name == "n4")
+
+        node.wait_until("n4 has left", lambda: state_of_n4() == cluster_pb2.MEMBER_STATE_LEFT)
+        self.assertEqual({each.name for each in self.placement().nodes}, {"n1", "n2", "n3"})
+        self.assertEqual(self.status().health, cluster_pb2.HEALTH_OK)
 
 
 if __name__ == "__main__":

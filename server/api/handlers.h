@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "actor/base/time.h"
 #include "cluster/operators/done.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"

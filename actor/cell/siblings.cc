@@ -1,5 +1,6 @@
 #include "actor/cell/siblings.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -19,10 +20,14 @@ void Siblings::OnEnded(ActorId child, const absl::Status& failure, bool waits) {
     if (!plan_.Ends(child) && !SpendRestart(*ended, failure)) return;
     std::vector<ActorId> concerned = parent_.rare().children().Ids();
     const bool all = parent_.options().children == Strategy::kOneForAll;
+    // With kRestForOne, this failure is no reason for an earlier sibling to end, but the one that is stored explains
+    // the end of the later siblings too.
+    if (std::ranges::none_of(concerned, [&](ActorId id) { return id < child && plan_.Ends(id); })) {
+      at_fault_ = ended->label();
+      failure_ = failure;
+    }
     std::erase_if(concerned, [&](ActorId id) { return id == child || (!all && id < child); });
     plan_.Failed(child, concerned);
-    at_fault_ = ended->label();
-    failure_ = failure;
   }
   if (waits) {
     plan_.EndedAndWaits(child);

@@ -245,6 +245,16 @@ TEST(SiblingsTest, ARestartWithASiblingIsCountedAndExplained) {
   EXPECT_EQ(family.test.system.stats().restarts, 3u);
 }
 
+TEST(SiblingsTest, ARestartIsNotBlamedOnALaterSiblingThatFailsMeanwhile) {
+  for (uint64_t seed = 1; seed <= 50; ++seed) {
+    Family family(SpawnOptions{.children = Strategy::kRestForOne}, {}, seed);
+    family.a.Tell(Crash{});
+    family.c.Tell(Crash{});
+    family.test.Settle();
+    EXPECT_THAT(family.Info(family.b.id()).last_failure, HasSubstr("a fell")) << "seed " << seed;
+  }
+}
+
 TEST(SiblingsTest, OneMoreRestartThanTheGroupsLimitFailsTheParent) {
   Family family(SpawnOptions{.children = Strategy::kOneForAll, .children_limit = {.max_restarts = 2}});
   for (const Address<Sibling>& child : {family.a, family.c}) {

@@ -9,7 +9,6 @@ namespace {
 
 constexpr Duration kRefusal = absl::Milliseconds(1);
 constexpr Duration kRetry = absl::Milliseconds(100);
-constexpr int kBurstGapMicros = 50;
 
 }  // namespace
 
@@ -130,8 +129,8 @@ void SimNetwork::Pump(const ChannelKey& key) {
   if (!channel.in_flight.empty()) {
     // Frames arrive in bursts, but one that was sent much later has its own delay.
     const Duration remaining = channel.in_flight.front().earliest_arrival - simulator_.Now();
-    const Duration gap = absl::Microseconds(static_cast<int64_t>(1 + chance_.Below(kBurstGapMicros)));
-    PumpAfter(key, remaining > absl::Microseconds(kBurstGapMicros) ? remaining : gap);
+    const Duration gap = absl::Microseconds(static_cast<int64_t>(1 + chance_.Below(model_.burst_gap_micros)));
+    PumpAfter(key, remaining > absl::Microseconds(model_.burst_gap_micros) ? remaining : gap);
   }
   simulator_.Note(0, HashOf(frame));
   receiver->receiver()->OnFrame(from, lane, std::move(frame));

@@ -30,6 +30,8 @@ uint64_t HashOf(std::string_view bytes);
 struct LinkModel {
   Duration delay_min = absl::Microseconds(50);
   Duration delay_max = absl::Microseconds(500);
+  // The frames of a burst arrive up to this far apart, which limits the throughput of a connection.
+  uint64_t burst_gap_micros = 50;
   // The number of datagrams in a thousand that are lost.
   uint64_t loss = 0;
   // A cut connection stalls for this long before it breaks.

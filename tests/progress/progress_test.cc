@@ -37,6 +37,11 @@ TEST(ProgressTest, SmallTransactionsDoNotStarveAWideOne) {
 
 TEST(ProgressTest, FencedWritesRunTogether) { ExpectProgress("fenced writes", {.round_trip_ms = 40, .callers = 32}); }
 
+// Each lease takes dozens of messages, and on a fast network nothing hides the time that they queue.
+TEST(ProgressTest, LeasesThatBeginAndEndTogetherDoNotWaitForEachOther) {
+  ExpectProgress("leases", {.callers = 400, .keys = 20, .width = 11});
+}
+
 TEST(ProgressTest, AHotKeyServesAllCallersInTurn) {
   ExpectProgress("hot key", {.round_trip_ms = 40, .callers = 24, .timeout_s = 15});
 }

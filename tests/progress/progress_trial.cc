@@ -28,6 +28,8 @@ class ProgressTrial {
       : env_(environment), workload_(workload), cluster_(seed) {
     cluster_.shards = static_cast<ShardId>(env_.shards);
     cluster_.make_disk = [] { return std::make_unique<SteadyDisk>(); };
+    // FairTime counts round trips and syncs, and has no term for the throughput of a link.
+    cluster_.network().model().burst_gap_micros = 2;
     cluster_.max_log_bytes = env_.small_limits ? 16 << 10 : 64 << 20;
     if (env_.small_limits) cluster_.budget = {.uncommitted_bytes = 64 << 10, .listings = 2, .scans = 2};
     for (int i = 0; i <= env_.callers; ++i) callers_.emplace_back(cluster_, executor_, env_, i);

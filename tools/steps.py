@@ -187,6 +187,7 @@ LONG = [
         "cmake-conda-forge": "tests/cmake_test.py CondaForgeTest",
     }, needs={"cmake-conda-forge": "micromamba"}), "cmake",
          about="builds the actor guide's CMake project, with Debian's libraries and with conda-forge's"),
+    Step("workspace", process_tests("workspace"), about="builds the guide's Bazel workspace, which fetches Troupe"),
     Step("lint", partial(actions.lint, everything=True), "lint quick", about="clang-tidy and GCC on all C++ files"),
     Step("scripts", checks("./run long with few seeds", {"long": "tools/long_test.sh"}),
          about="runs ./run long itself from end to end, with few seeds"),

@@ -46,6 +46,7 @@ class Tests:
     targets: str = "//..."  # patterns, with spaces between them
     tags: str = ""  # as for --test_tag_filters
     flags: tuple[str, ...] = ()
+    per_core: int = TESTS_PER_CORE
 
     def build(self, job: Job) -> bool:
         """Builds the tests without running any, so that no compiler competes with them later."""
@@ -57,7 +58,7 @@ class Tests:
     def __call__(self, job: Job, name: str = "", /, **environment: str) -> None:
         name, sanitized = name or job.name, self.config in ("asan", "tsan")
         memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-        at_once = max(1, min(CORES if sanitized else CORES * TESTS_PER_CORE, memory // BYTES_PER_TEST))
+        at_once = max(1, min(CORES if sanitized else CORES * self.per_core, memory // BYTES_PER_TEST))
         events = Path(f".troupe/{name}.events.json")
         events.unlink(missing_ok=True)
         setup = [f"--config={self.config}", *(f"--test_env={key}={value}" for key, value in environment.items())]

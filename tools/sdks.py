@@ -6,6 +6,7 @@ import os
 import shutil
 import tempfile
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 from bazel_tests import Tests, build, process_tests
@@ -20,9 +21,12 @@ CHECKED_IN_CI = {
     "dart": ["clients/typescript/install_launcher.sh"],
 }
 SHARED_INPUTS = ["proto/*.proto", "third_party/*.proto", "clients/conformance/*.json", "tools/install_sdk.sh"]
-CONNECTION_SCENARIOS = Tests("opt", "//tests/process:installed_sdk_test",
-                             flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
-DELIVERY_SCENARIOS = Tests("opt", "//tests/process:installed_sdk_test", flags=("--test_filter=UndoneTurn*",))
+# A scenario waits for timers and timeouts nearly all the time, and keeps about an eighth of a core busy.
+SCENARIOS = Tests("opt", "//tests/process:installed_sdk_test", per_core=4)
+RELEASED_SCENARIOS = replace(SCENARIOS, targets="//tests/process:released_sdk_test")
+CONNECTION_SCENARIOS = replace(
+    SCENARIOS, flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
+DELIVERY_SCENARIOS = replace(SCENARIOS, flags=("--test_filter=UndoneTurn*",))
 
 
 @contextlib.contextmanager
@@ -79,7 +83,7 @@ def run_scenarios(job: Job, language: str, directory: Path) -> None:
     for kind in ("", "-sync", "-browser", "-portable"):
         driver, profile = directory / f"driver{kind}", directory / f"driver{kind}.json"
         if not kind or driver.exists():
-            scenarios = CONNECTION_SCENARIOS if kind else process_tests("installed_sdk")
+            scenarios = CONNECTION_SCENARIOS if kind else SCENARIOS
             scenarios(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name,
                       SDK_ROOT=str(directory.parent))
         if profile.exists() and (lacks := json.loads(profile.read_text()).get("lacks")):
@@ -91,7 +95,7 @@ def run_scenarios(job: Job, language: str, directory: Path) -> None:
 def test_release(job: Job, language: str) -> None:
     name = f"{language}-old"
     if path := job.install(f"{name}-sdk", "tools/install_released_sdk.sh", f"{job.cache}/sdks", language):
-        process_tests("released_sdk")(job, name, RELEASED_SDK=path)
+        RELEASED_SCENARIOS(job, name, RELEASED_SDK=path)
         # A released SDK cannot be corrected, so the node must choose errors that it does not misread.
         DELIVERY_SCENARIOS(job, f"{name}-delivery", SDK_DIRECTORY=f"{path}/installed")
         if language == "python":

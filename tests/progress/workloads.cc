@@ -158,7 +158,8 @@ constexpr Workload kWorkloads[] = {
     {"transactions", kWriteSome, true, kReadAll},
     {"wide write", kWriteSome, true, {WriteAll, 3, 1, 2}},
     {"hot key", {WriteHotAndOwn, 3, 5}, true, {WriteHot, 1, 1}},
-    {"fenced writes", {WriteFencedByHot, 3, 5}, false, {WriteHot, 1, 1}},
+    // The rival's one step comes after the three of the callers that are too far on to yield.
+    {"fenced writes", {WriteFencedByHot, 3, 5}, false, {WriteHot, 4, 1}},
     {"snapshots", kWriteSome, true, {ScanSnapshot, 10, 0, 2}},
     {"watches", {WatchOwnWrite, 4, 2}},
     {"leases", {UseLease, 14, 5, 6}},

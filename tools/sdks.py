@@ -26,6 +26,8 @@ SCENARIOS = Tests("opt", "//tests/process:installed_sdk_test", per_core=4)
 RELEASED_SCENARIOS = replace(SCENARIOS, targets="//tests/process:released_sdk_test")
 CONNECTION_SCENARIOS = replace(
     SCENARIOS, flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
+# Each of these starts a browser, which takes a whole core for seconds.
+BROWSER_SCENARIOS = replace(CONNECTION_SCENARIOS, per_core=2)
 DELIVERY_SCENARIOS = replace(SCENARIOS, flags=("--test_filter=UndoneTurn*",))
 
 
@@ -83,7 +85,7 @@ def run_scenarios(job: Job, language: str, directory: Path) -> None:
     for kind in ("", "-sync", "-browser", "-portable"):
         driver, profile = directory / f"driver{kind}", directory / f"driver{kind}.json"
         if not kind or driver.exists():
-            scenarios = CONNECTION_SCENARIOS if kind else SCENARIOS
+            scenarios = {"": SCENARIOS, "-browser": BROWSER_SCENARIOS}.get(kind, CONNECTION_SCENARIOS)
             scenarios(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name,
                       SDK_ROOT=str(directory.parent))
         if profile.exists() and (lacks := json.loads(profile.read_text()).get("lacks")):

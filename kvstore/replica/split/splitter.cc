@@ -95,8 +95,11 @@ std::function<absl::StatusOr<SplitOutcome>()> Splitter::DiskWork(SplitAction act
       return outcome(copy->divider.Finish(applied, answers));
     };
   }
-  return [now = host_.splits.now, copy = copy_, bytes = machine_.piece_bytes()]() -> absl::StatusOr<SplitOutcome> {
+  return [&states = host_.disk.states, now = host_.splits.now, copy = copy_,
+          bytes = machine_.piece_bytes()]() -> absl::StatusOr<SplitOutcome> {
     const Instant began = now();
+    // The claim follows from the last measurement, and the shard may have grown since then.
+    copy->space->reservation->SetSourceBytes(SplitPeakBytes(states.Sizes({copy->parent})[copy->parent]));
     const absl::StatusOr<split::CopiedPiece> piece = copy->divider.CopyPiece(bytes);
     if (!piece.ok()) return piece.status();
     return SplitOutcome{.bytes = piece->bytes, .last = piece->last, .work = now() - began};

@@ -448,6 +448,21 @@ TEST_F(FiniteDisksTest, ARestoreKeepsItsSpaceFromASplit) {
   ExpectBalance();  // the reservation was not renewed
 }
 
+// Some of these bursts come after the last measurement, and before the copy begins. The split's claim is then too
+// small.
+TEST(SplitOfGrowingShardTest, TheCopyOfUnmeasuredWritesStaysOutOfTheReserve) {
+  for (int delay_ms = 0; delay_ms < 1500; delay_ms += 100) {
+    FiniteCluster finite(/*seed=*/1);
+    ASSERT_TRUE(finite.Form({900, 900, 24}));
+    ASSERT_TRUE(finite.Fill(0, 8));
+    finite.RunFor(absl::Milliseconds(2000 + delay_ms));
+    ASSERT_TRUE(finite.SetShards(4).ok());
+    for (uint64_t key = 8; key < 18; ++key) ASSERT_TRUE(finite.Write(0, key).ok());
+    finite.RunFor(absl::Seconds(3));
+    EXPECT_EQ(finite.space.finding(), "") << delay_ms << " ms";
+  }
+}
+
 // Whenever the withdrawal comes, the shard either splits whole or not at all, and no copy is left behind.
 TEST(SplitWithdrawalTest, TheLogDecidesBetweenTheWithdrawalAndTheSeal) {
   std::set<int> outcomes;

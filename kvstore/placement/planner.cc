@@ -46,6 +46,16 @@ bool HasTransfer(const std::vector<SpaceClaim>& claims, ShardId shard) {
       claims, [shard](const SpaceClaim& claim) { return claim.use == SpaceUse::kTransfer && claim.shard == shard; });
 }
 
+// Whether most of the group's members are down, or wait for the space to catch up. It then cannot add a replica.
+bool CannotCommit(ShardId shard, const ClusterMap::Group& group, const NodeConditions& conditions) {
+  const size_t able = std::ranges::count_if(group.members, [&](raft::ReplicaId member) {
+    const auto space = conditions.space.find(NodeOf(member));
+    return conditions.IsUp(NodeOf(member)) &&
+           (space == conditions.space.end() || space->second->WaitingTransferOf(shard) == nullptr);
+  });
+  return !group.members.empty() && able <= group.members.size() / 2;
+}
+
 // Works on a model of the targets, in which each planned move takes effect at once.
 class MovePlanner {
  public:
@@ -140,14 +150,15 @@ MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions
                     conditions.SizeOf(id).bytes});
   }
   for (Shard& shard : shards_) {
+    const bool is_stuck = CannotCommit(shard.id, *shard.group, conditions);
     for (const raft::ReplicaId replica : shard.group->target) {
       Host& host = *std::ranges::lower_bound(hosts_, NodeOf(replica), {}, &Host::number);
       shard.hosts.push_back(&host);
       if (shard.id != kMapShard) host.shards.push_back(&shard);
       const bool has_space = host.report == nullptr || host.report->replicas.contains(shard.id) ||
                              HasTransfer(host.report->running, shard.id);
-      // A replica that cannot fit reserves nothing, so it must not keep smaller ones from moving here.
-      const bool will_take_space = !has_space && !host.LacksSpaceFor(shard.id);
+      // A replica that cannot fit, or cannot be added, reserves nothing. So it must not keep others from moving here.
+      const bool will_take_space = !has_space && !host.LacksSpaceFor(shard.id) && !is_stuck;
       if (will_take_space) {
         host.disk.Receive(shard.bytes);
       } else {

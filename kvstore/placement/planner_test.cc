@@ -203,6 +203,24 @@ TEST_F(DiskPlannerTest, AReplicaThatCannotFitDoesNotBlockTheRepairOfASmallerOne)
   EXPECT_TRUE(std::ranges::any_of(PlanMoves(map_, Conditions()), repairs_small));
 }
 
+TEST_F(DiskPlannerTest, AMoveThatItsShardCannotCommitDoesNotBlockTheRepairOfAnother) {
+  Create(3, /*replicas=*/3, /*zones=*/0, /*shards=*/2);
+  Join(1);
+  sizes_ = {{0, 600}, {1, 400}};
+  capacities_ = {{1, 9000}, {2, 9000}, {3, 9000}, {4, 900}};
+  Report();
+  // Shard 0 is moving from node 3 to node 4. But node 3 is lost, and node 2 has no space to catch up.
+  ClusterMap::Group& stuck = map_.groups.at(0);
+  stuck.leaving = {stuck.ReplicaOn(3)};
+  std::ranges::replace(stuck.target, stuck.leaving.front(), map_.NewReplicaId(4));
+  observed_.space[2] = std::make_shared<const NodeSpace>(
+      NodeSpace{.spare_bytes = 0, .capacity_bytes = 900, .waiting = {{.bytes = 750, .missing_bytes = 750}}});
+  Kill(3);
+  Wait(Minutes(60));
+  const auto repairs_other = [](const auto& move) { return move.shard == 1 && move.to == 4; };
+  EXPECT_TRUE(std::ranges::any_of(PlanMoves(map_, Conditions()), repairs_other));
+}
+
 TEST_F(DiskPlannerTest, AMuchFullerDiskGivesUpItsLargestReplica) {
   Create(4, /*replicas=*/1, /*zones=*/0, /*shards=*/8);
   for (ShardId shard = 0; shard < 8; ++shard) sizes_[shard] = 100;

@@ -26,7 +26,7 @@ SCENARIOS = Tests("opt", "//tests/process:installed_sdk_test", per_core=4)
 RELEASED_SCENARIOS = replace(SCENARIOS, targets="//tests/process:released_sdk_test")
 CONNECTION_SCENARIOS = replace(
     SCENARIOS, flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
-# Each of these starts a browser, which takes a whole core for seconds.
+# Each of these starts a browser. With more at once, a browser can miss its deadline to connect.
 BROWSER_SCENARIOS = replace(CONNECTION_SCENARIOS, per_core=2)
 DELIVERY_SCENARIOS = replace(SCENARIOS, flags=("--test_filter=UndoneTurn*",))
 

@@ -20,8 +20,8 @@ void Siblings::OnEnded(ActorId child, const absl::Status& failure, bool waits) {
     if (!plan_.Ends(child) && !SpendRestart(*ended, failure)) return;
     std::vector<ActorId> concerned = parent_.rare().children().Ids();
     const bool all = parent_.options().children == Strategy::kOneForAll;
-    // With kRestForOne, this failure is no reason for an earlier sibling to end, but the one that is stored explains
-    // the end of the later siblings too.
+    // With kRestForOne, a failure restarts only later siblings. So while an earlier sibling still has to end, keep the
+    // stored failure as the reason. That failure also applies to all siblings that this one restarts.
     if (std::ranges::none_of(concerned, [&](ActorId id) { return id < child && plan_.Ends(id); })) {
       at_fault_ = ended->label();
       failure_ = failure;

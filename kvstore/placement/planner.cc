@@ -46,7 +46,8 @@ bool HasTransfer(const std::vector<SpaceClaim>& claims, ShardId shard) {
       claims, [shard](const SpaceClaim& claim) { return claim.use == SpaceUse::kTransfer && claim.shard == shard; });
 }
 
-// Whether most of the group's members are down, or wait for the space to catch up. It then cannot add a replica.
+// Whether the members that are up, and do not wait for disk space, are too few for a quorum. The group then cannot add
+// a replica. A group has no members just after an upgrade, and does not count as stuck then.
 bool CannotCommit(ShardId shard, const ClusterMap::Group& group, const NodeConditions& conditions) {
   const size_t able = std::ranges::count_if(group.members, [&](raft::ReplicaId member) {
     const auto space = conditions.space.find(NodeOf(member));

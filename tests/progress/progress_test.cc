@@ -37,7 +37,7 @@ TEST(ProgressTest, SmallTransactionsDoNotStarveAWideOne) {
 
 TEST(ProgressTest, FencedWritesRunTogether) { ExpectProgress("fenced writes", {.round_trip_ms = 40, .callers = 32}); }
 
-// Each lease takes dozens of messages, and on a fast network nothing hides the time that they queue.
+// Without a round trip or a sync time, the time limit is at its tightest, so any queueing shows.
 TEST(ProgressTest, LeasesThatBeginAndEndTogetherDoNotWaitForEachOther) {
   ExpectProgress("leases", {.callers = 400, .keys = 20, .width = 11});
 }

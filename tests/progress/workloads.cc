@@ -158,7 +158,7 @@ constexpr Workload kWorkloads[] = {
     {"transactions", kWriteSome, true, kReadAll},
     {"wide write", kWriteSome, true, {WriteAll, 3, 1, 2}},
     {"hot key", {WriteHotAndOwn, 3, 5}, true, {WriteHot, 1, 1}},
-    // The rival's one step comes after the three of the callers that are too far on to yield.
+    // The rival takes one step itself. Before that, it waits three steps for callers that are committing already.
     {"fenced writes", {WriteFencedByHot, 3, 5}, false, {WriteHot, 4, 1}},
     {"snapshots", kWriteSome, true, {ScanSnapshot, 10, 0, 2}},
     {"watches", {WatchOwnWrite, 4, 2}},

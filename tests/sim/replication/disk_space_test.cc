@@ -448,8 +448,8 @@ TEST_F(FiniteDisksTest, ARestoreKeepsItsSpaceFromASplit) {
   ExpectBalance();  // the reservation was not renewed
 }
 
-// Some of these bursts come after the last measurement, and before the copy begins. The split's claim is then too
-// small.
+// A burst of writes follows the order to split. With some of the delays, the node has not measured that burst when the
+// copy begins, so the split has reserved too little space.
 TEST(SplitOfGrowingShardTest, TheCopyOfUnmeasuredWritesStaysOutOfTheReserve) {
   for (int delay_ms = 0; delay_ms < 1500; delay_ms += 100) {
     FiniteCluster finite(/*seed=*/1);

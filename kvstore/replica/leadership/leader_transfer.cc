@@ -22,13 +22,13 @@ void LeaderTransfer::Tick(raft::Raft& raft, const DesiredPlacement& desired, Ins
   if (stopping_) return;
   const bool fit = peers_.IsFit(raft, raft.options().id, now);
   if (fit) TickPreferred(raft, desired, now);
-  // Raft refuses a transfer to kNobody.
-  if (!fit || hangs) (void)raft.TransferLeadership(Successor(raft, desired, TransferReason::kUnfit, now));
+  if (!fit || hangs) TransferTo(raft, Successor(raft, desired, TransferReason::kUnfit, now));
 }
 
 void LeaderTransfer::LeaveIfAsked(raft::Raft& raft, const DesiredPlacement& desired, Instant now) {
   if (raft.role() != raft::Role::kLeader) return;
   if (stopping_) {
+    // Raft refuses a transfer to kNobody.
     (void)raft.TransferLeadership(Successor(raft, desired, TransferReason::kStopping, now));
   } else if (desired.IsDrained(raft.options().id)) {
     TransferTo(raft, Successor(raft, desired, TransferReason::kDrained, now));
@@ -81,7 +81,15 @@ bool LeaderTransfer::DiskHangs(const raft::Raft& raft) {
 
 raft::ReplicaId LeaderTransfer::Successor(const raft::Raft& raft, const DesiredPlacement& desired,
                                           TransferReason reason, Instant now) const {
-  return ChooseSuccessor(peers_.Group(raft, now), desired, reason);
+  GroupStatus group = peers_.Group(raft, now);
+  // An attempt has failed in this term, perhaps because its successor has no space for the few entries that it lacks.
+  // So the next successor must have every committed entry.
+  if (attempt_term_ == raft.term()) {
+    for (MemberStatus& member : group.members) {
+      if (member.id != group.leader && raft.progress().at(member.id).match < raft.commit()) member.caught_up = false;
+    }
+  }
+  return ChooseSuccessor(group, desired, reason);
 }
 
 }  // namespace troupe::replica

@@ -1,184 +1,22 @@
-// Clusters on finite disks, with shards of unequal sizes: single cases, and random ones that check the whole kind.
+// Single cases of clusters on finite disks, with shards of unequal sizes.
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "absl/strings/match.h"
-#include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "tests/sim/harness/move_checker.h"
-#include "tests/sim/harness/sim_cluster.h"
-#include "tests/sim/harness/space_checker.h"
+#include "tests/sim/replication/finite_cluster.h"
 #include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
 
-using cluster::v1::ConfigurePlacementRequest;
 using cluster::v1::SpaceWait;
 using testing::HasSubstr;
-
-constexpr uint64_t kKiB = 1024;
-constexpr uint64_t kReserve = 32 * kKiB;
-constexpr ShardId kFoundingShards = 3;
-constexpr Duration kCallTimeout = absl::Seconds(3);
-
-// All time passes through RunUntil, which checks the disks after each step.
-class FiniteCluster {
- public:
-  explicit FiniteCluster(uint64_t seed) : cluster(seed) {
-    cluster.shards = kFoundingShards;
-    cluster.disk_reserve = {.bytes = kReserve, .percent = 0};
-    cluster.snapshot_rate = 64 * kKiB;
-    cluster.budget.snapshot_import_bytes = 8 * kKiB;
-  }
-
-  template <typename Condition>
-  bool RunUntil(Duration limit, Condition done) {
-    return cluster.simulator().RunUntil(
-        [&] {
-          space.Look();
-          if (cluster.simulator().Now() >= next_look_) {
-            next_look_ = cluster.simulator().Now() + absl::Milliseconds(100);
-            LookAtMoves();
-          }
-          return done();
-        },
-        limit);
-  }
-  void RunFor(Duration duration) {
-    RunUntil(duration, [] { return false; });
-  }
-  template <typename Condition>
-  bool Eventually(Condition condition, Duration limit = absl::Minutes(2)) {
-    const Instant deadline = cluster.simulator().Now() + limit;
-    while (!condition()) {
-      if (cluster.simulator().Now() > deadline) return false;
-      RunFor(absl::Seconds(1));
-    }
-    return true;
-  }
-
-  // The node can hold so many KiB above its reserve.
-  std::string Add(uint64_t kib) {
-    std::string name = absl::StrCat("n", cluster.disk_capacities.size() + 1);
-    Resize(name, kib);
-    cluster.Start(name);
-    return name;
-  }
-  void Resize(const std::string& node, uint64_t kib) { cluster.disk_capacities[node] = kReserve + kib * kKiB; }
-  void Wipe(const std::string& node) {
-    cluster.Kill(node);
-    cluster.Replace(node);
-    ++wipes_[node];
-  }
-  bool Form(const std::vector<uint64_t>& kib) {
-    for (const uint64_t each : kib) Add(each);
-    return RunUntil(absl::Minutes(1), [&] { return cluster.ready("n1"); }) &&
-           Eventually([&] { return Placed().balanced(); });
-  }
-
-  // n1 is never stopped, and takes all calls.
-  TroupeNode& node() { return *cluster.node("n1"); }
-  template <typename Service, typename Request, typename Response>
-  absl::StatusOr<Response> Call(Service& service, void (Service::*method)(const Request&, Duration, Done<Response>),
-                                const Request& request) {
-    std::optional<absl::StatusOr<Response>> response;
-    (service.*method)(request, kCallTimeout, [&](absl::StatusOr<Response> answer) { response = std::move(answer); });
-    RunUntil(absl::Minutes(1), [&] { return response.has_value(); });
-    return response.value();
-  }
-  cluster::v1::Placement Placed() {
-    return Call(node().placement_service(), &PlacementService::GetPlacement, {}).value_or(cluster::v1::Placement());
-  }
-  std::string Status() { return Call(node().cluster_service(), &ClusterService::GetStatus, {})->DebugString(); }
-  absl::Status SetShards(uint32_t shards) {
-    ConfigurePlacementRequest request;
-    request.set_shards(shards);
-    return Call(node().placement_service(), &PlacementService::ConfigurePlacement, request).status();
-  }
-  // Starts the history of every shard, as a watch does.
-  void Watch() {
-    Router& router = node().kv().router();
-    for (const ShardId shard : router.map().shards()) {
-      router.Changes(shard, {}, kCallTimeout).Then([](const absl::StatusOr<ChangePage>&) {});
-    }
-    RunFor(absl::Milliseconds(200));
-  }
-
-  // Writes 1 KiB, or deletes the key. A split spreads the keys of a founding shard over its children.
-  absl::Status Write(ShardId shard, uint64_t number, bool deletes = false) {
-    std::string key = absl::StrCat("k", number, "-");
-    const size_t prefix = key.size();
-    for (int i = 0; ShardMap::Founding(kFoundingShards).ShardOf(key) != shard; ++i) {
-      key = absl::StrCat(key.substr(0, prefix), i);
-    }
-    std::optional<std::string> value;
-    if (!deletes) value = absl::StrCat(++writes_, std::string(kKiB - 16, 'v'));
-    std::optional<absl::Status> status;
-    node().kv().router().Write(OneWrite({key, value}), kCallTimeout).Then([&](const auto& outcome) {
-      status = outcome.status();
-    });
-    RunUntil(absl::Minutes(1), [&] { return status.has_value(); });
-    if (status->ok()) possible_[key].clear();
-    if (!status->ok() && !possible_.contains(key)) possible_[key].insert("<NOT_FOUND>");
-    if (!absl::IsResourceExhausted(*status)) possible_[key].insert(value.value_or("<NOT_FOUND>"));
-    return *status;
-  }
-  // At 20 KiB a second.
-  bool Fill(ShardId shard, uint64_t kib, bool deletes = false) {
-    for (uint64_t i = 0; i < kib; ++i) {
-      if (!Write(shard, i, deletes).ok()) return false;
-      RunFor(absl::Milliseconds(50));
-    }
-    return true;
-  }
-  // The first key without its last acknowledged value, if any.
-  std::string LostKey() {
-    for (const auto& [key, values] : possible_) {
-      if (!values.contains(cluster.Get("n1", key))) return key;
-    }
-    return "";
-  }
-  bool Holds(const std::string& name, ShardId shard) {
-    const ClusterMap map = node().map();
-    return std::ranges::any_of(map.groups.at(shard).members,
-                               [&](auto id) { return map.Find(NodeOf(id))->name == name; });
-  }
-  size_t StatesOn(const std::string& name) { return cluster.disks_by_node().at(name)->states->now().states.size(); }
-  // Whether no replica moves for so long.
-  bool StaysPut(Duration duration) {
-    const auto groups = node().map().groups;
-    RunFor(duration);
-    return std::ranges::equal(groups, node().map().groups, [](const auto& before, const auto& after) {
-      return before.first == after.first && before.second.epoch == after.second.epoch;
-    });
-  }
-
-  SimCluster cluster;
-  SpaceChecker space{cluster};
-  MoveChecker moves;
-
- private:
-  // To the checker, a wiped disk must be another one, and not one that has erased its replicas.
-  void LookAtMoves() {
-    DisksByNode disks;
-    for (const auto& [name, disk] : cluster.disks_by_node()) disks[absl::StrCat(name, "/", wipes_[name])] = disk;
-    moves.Look(disks);
-  }
-
-  std::map<std::string, int> wipes_;
-  Instant next_look_;
-  uint64_t writes_ = 0;
-  std::map<std::string, std::set<std::string>> possible_;  // a write that failed may have taken effect
-};
 
 class FiniteDisksTest : public testing::Test, protected FiniteCluster {
  protected:
@@ -407,6 +245,40 @@ TEST_F(FiniteDisksTest, AnOutdatedReplicaIsDroppedIfItsHistoryFillsTheDisk) {
   ExpectStatus("an outdated replica of shard/0 waits for disk space: n3 needs");
 }
 
+// The preferred leader lacks so little that it counts as caught up, but it has no space for those entries.
+TEST_F(FiniteDisksTest, AFullLeaderPassesOverASuccessorThatCannotCatchUp) {
+  cluster.max_log_bytes = 64 << 20;
+  ASSERT_TRUE(Form({900, 900, 900, 900, 900}));
+  // With five replicas, the others still have a quorum with space, so the successor may not use its reserve.
+  cluster::v1::ConfigurePlacementRequest five;
+  five.set_replication_factor(5);
+  ASSERT_TRUE(Call(node().placement_service(), &PlacementService::ConfigurePlacement, five).ok());
+  RunFor(absl::Seconds(30));
+  ExpectBalance();
+  const auto leader_of = [&](ShardId shard) {
+    return Call(node().cluster_service(), &ClusterService::GetShardMap, {}).value().shards(shard).leader();
+  };
+  const ShardId shard = leader_of(0) == "n1" ? 1 : 0;
+  const std::string preferred = leader_of(shard);
+  ASSERT_NE(preferred, "n1");
+  cluster.Kill(preferred);
+  ASSERT_TRUE(Fill(shard, 1));
+  // The next leader learns where the log of that replica ends.
+  cluster.Start(preferred);
+  RunFor(absl::Seconds(2));
+  cluster.Kill(preferred);
+  ASSERT_TRUE(Fill(shard, 20));
+  Resize(preferred, 16);
+  cluster.Start(preferred);
+  RunFor(absl::Seconds(2));
+
+  const std::string full = leader_of(shard);
+  Resize(full, 8);
+  RunFor(absl::Seconds(3));
+  EXPECT_EQ(Write(shard, 0, /*deletes=*/true), absl::OkStatus());
+  EXPECT_NE(leader_of(shard), full);
+}
+
 TEST_F(FiniteDisksTest, ASplitIsOrderedOnlyOnceEveryReplicaHasTheSpace) {
   ASSERT_TRUE(Form({900, 900, 150}));
   ASSERT_TRUE(Fill(0, 80));
@@ -492,146 +364,6 @@ TEST(SplitWithdrawalTest, TheLogDecidesBetweenTheWithdrawalAndTheSeal) {
   if (!ReplaysOneSeed()) {
     EXPECT_THAT(outcomes, testing::ElementsAre(3, 4));
   }
-}
-
-// Random capacities, sizes, writes, outages and operators' commands.
-class RandomTrial : FiniteCluster {
- public:
-  RandomTrial(uint64_t seed, bool hides_free_space) : FiniteCluster(seed), random_(seed) {
-    cluster.hides_free_space = hides_free_space;
-    if (random_.PerMille(250)) cluster.max_log_bytes = 64 << 20;
-    for (uint64_t& keys : keys_) keys = 1 + random_.Below(random_.PerMille(400) ? 70 : 12);
-  }
-
-  // Returns what went wrong with the disks, and what with progress. Both are empty if nothing did.
-  std::pair<std::string, std::string> Outcome() {
-    if (!Form({AnyCapacity(), AnyCapacity(), AnyCapacity()})) return {"", "the cluster does not form"};
-    if (random_.PerMille(400)) Watch();
-    for (ShardId shard = 0; shard < kFoundingShards; ++shard) Fill(shard, keys_[shard]);
-    for (int round = 0; round < 5; ++round) {
-      Disturb();
-      for (int i = 0; i < 30; ++i) {
-        const auto shard = static_cast<ShardId>(random_.Below(kFoundingShards));
-        Write(shard, random_.Below(keys_[shard] * 3 / 2), /*deletes=*/random_.PerMille(150)).IgnoreError();
-        RunFor(absl::Milliseconds(100));
-      }
-    }
-    if (!down_.empty()) cluster.Start(down_);
-    std::string progress = CheckProgress();
-    if (progress.empty()) progress = CheckRecovery();
-    if (progress.empty()) progress = moves.finding();
-    if (const std::string key = progress.empty() ? LostKey() : ""; !key.empty()) progress = "lost: " + key;
-    return {space.finding(), progress};
-  }
-
- private:
-  // From half of the data to three times as much.
-  uint64_t AnyCapacity() {
-    const uint64_t data = keys_[0] + keys_[1] + keys_[2];
-    return 8 + data / 2 + random_.Below(data * 5 / 2);
-  }
-
-  void Disturb() {
-    const std::string other = absl::StrCat("n", 2 + random_.Below(cluster.disk_capacities.size() - 1));
-    const auto shards = static_cast<uint32_t>(node().map().shards());
-    const uint64_t choice = random_.Below(6);
-    if (choice == 0 && cluster.disk_capacities.size() < 5) Add(AnyCapacity());
-    if (choice == 1) SetShards(shards + 1 + static_cast<uint32_t>(random_.Below(3))).IgnoreError();
-    if (choice == 2) SetShards(shards).IgnoreError();
-    if (choice < 3) return;
-    if (!down_.empty()) return cluster.Start(std::exchange(down_, ""));
-    if (!Placed().balanced()) {
-      // Some shard may have no quorum without this node, so it returns at once.
-      cluster.Kill(other);
-      return cluster.Start(other);
-    }
-    cluster.Kill(down_ = other);
-    if (choice == 3) Wipe(other);
-  }
-
-  // A node on which the shard would clearly fit, if its replica there is not in sync.
-  std::string NodeWithSpaceFor(const cluster::v1::Shard& shard) {
-    const auto id = static_cast<ShardId>(shard.id());
-    uint64_t bytes = 0;
-    for (const auto& [name, capacity] : cluster.disk_capacities) bytes = std::max(bytes, space.SizeOf(name, id).bytes);
-    for (const auto& [name, capacity] : cluster.disk_capacities) {
-      const auto in_sync = [&node = name](const auto& replica) { return replica.node() == node && replica.ready(); };
-      if (std::ranges::any_of(shard.copy_states(), in_sync)) continue;
-      // A node that was full accepts data again only with a quarter of its reserve to spare. Reports round sizes up.
-      const auto needed = static_cast<int64_t>(PeakBytes(bytes) + kReserve / 4 + 2 * kKiB);
-      if (space.SpareBytes(name) + static_cast<int64_t>(space.SizeOf(name, id).bytes) >= needed) return name;
-    }
-    return "";
-  }
-
-  std::string Stuck() {
-    const cluster::v1::Placement placement = Placed();
-    if (placement.balanced()) return "";
-    const std::string status = Status();
-    // Users' writes can exhaust so many disks that no quorum is left to move a replica. Nothing else may do that.
-    const bool exhausted = absl::StrContains(status, "no writes at all") && absl::StrContains(status, "cannot commit");
-    if (exhausted && space.finding().empty()) return "";
-    const auto shards = Call(node().cluster_service(), &ClusterService::GetShardMap, {}).value().shards();
-    for (const cluster::v1::Shard& shard : shards) {
-      if (std::ranges::count(placement.under_replicated_shards(), shard.id()) == 0) continue;
-      // With one replica lost and another one unable to catch up, there is no quorum to add a third.
-      const std::string waits = absl::StrCat("an outdated replica of shard/", shard.id(), " waits for disk space");
-      const std::string stalled = absl::StrCat("shard/", shard.id(), " on ", shard.leader(), " cannot commit");
-      if (absl::StrContains(status, waits) && absl::StrContains(status, stalled)) continue;
-      if (const std::string name = NodeWithSpaceFor(shard); !name.empty()) {
-        return absl::StrCat("shard ", shard.id(), " is under-replicated, but fits ", name, "\n",
-                            placement.DebugString());
-      }
-    }
-    return absl::StrContains(status, "waits for disk space")
-               ? ""
-               : "status gives no reason\n" + status + placement.DebugString();
-  }
-
-  std::string CheckProgress() {
-    std::string wrong;
-    const auto has_settled = [&] {
-      wrong = Stuck();
-      if (wrong.empty() && !StaysPut(absl::Seconds(15))) wrong = "replicas keep moving\n" + Placed().DebugString();
-      if (wrong.empty()) wrong = Stuck();
-      return wrong.empty();
-    };
-    Eventually(has_settled, absl::Minutes(3));
-    return wrong;
-  }
-
-  // The remedy that `status` gives always works.
-  std::string CheckRecovery() {
-    for (auto& [name, capacity] : cluster.disk_capacities) capacity += 2048 * kKiB;
-    return Eventually([&] { return Placed().balanced(); }) ? "" : "larger disks do not help\n" + Status();
-  }
-
-  Random random_;
-  uint64_t keys_[kFoundingShards] = {};
-  std::string down_;
-};
-
-TEST(RandomDisksTest, NothingTakesTheReserveAndWhatFitsIsReplicated) {
-  for (const uint64_t seed : SeedsToRun(12)) {
-    const auto [disks, progress] = RandomTrial(seed, /*hides_free_space=*/false).Outcome();
-    EXPECT_EQ(disks, "") << ReplayCommand(seed);
-    EXPECT_EQ(progress, "") << ReplayCommand(seed);
-  }
-}
-
-TEST(PlantedBlindnessTest, EachCheckFindsNodesThatDoNotKnowTheirFreeSpace) {
-  bool background = false;
-  bool history = false;
-  bool stuck = false;
-  for (uint64_t seed = 1; seed <= 200 && !(background && history && stuck); ++seed) {
-    const auto [disks, progress] = RandomTrial(seed, /*hides_free_space=*/true).Outcome();
-    background |= disks.starts_with("background");
-    history |= disks.starts_with("history");
-    stuck |= !progress.empty();
-  }
-  EXPECT_TRUE(background);
-  EXPECT_TRUE(history);
-  EXPECT_TRUE(stuck);
 }
 
 }  // namespace

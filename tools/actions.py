@@ -93,10 +93,9 @@ def released_programs(job: Job) -> str | None:
 
 
 def gcc_build(job: Job) -> None:
-    """Compiles all that the steps before the sanitizers run. Of the C++ tests, these are only the simulations."""
+    """Compiles all of this commit that the steps before the sanitizers run. Of the C++ tests, these are only the simulations."""
     if build(job, "opt", "//apps:programs") and SIMULATIONS.build(job) and GATE_PROCESS_TESTS.build(job):
         job.passed += 1
-    released_programs(job)
 
 
 def random_seed_offset() -> int:

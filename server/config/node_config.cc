@@ -342,6 +342,8 @@ TlsMode TlsModeOf(const NodeConfig& config) {
   return config.tls_mode == "transitional" ? TlsMode::kTransitional : TlsMode::kRequired;
 }
 
+bool TlsIsTurnedOff(const NodeConfig& config) { return config.tls_mode == "off"; }
+
 bool ListensOnLoopback(const NodeConfig& config) { return IsLoopback(HostOf(config.listen)); }
 
 bool ExposesEtcdApi(const NodeConfig& config) {

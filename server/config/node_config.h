@@ -72,7 +72,8 @@ struct NodeConfig {
   std::string tls_cert;
   std::string tls_key;
   std::string tls_ca;
-  // "required", which is the default with a certificate, or "transitional", which also accepts plaintext.
+  // "required", which is the default with a certificate; "transitional", which also accepts plaintext; or "off", which
+  // lets a node without a certificate serve other machines.
   std::string tls_mode;
   // HOST:PORT for the probes and the metrics alone, in plaintext and without authentication. Empty for none.
   std::string metrics_listen;
@@ -166,6 +167,9 @@ inline constexpr int kHttpPortAfter = 200;
 absl::StatusOr<std::string> HttpAddress(const NodeConfig& config, const std::string& listening);
 
 TlsMode TlsModeOf(const NodeConfig& config);
+// Whether the operator has opened the node to other machines with --tls-mode=off. TlsModeOf is also kOff for a node
+// that merely has no certificate.
+bool TlsIsTurnedOff(const NodeConfig& config);
 
 // Whether only this machine can reach the gRPC port.
 bool ListensOnLoopback(const NodeConfig& config);

@@ -307,6 +307,15 @@ TEST(NodeConfigTest, TlsNeedsAllThreeFilesAndIsRequiredByDefault) {
   EXPECT_THAT(Machine().Error({"--tls-mode=required"}), StartsWith("--tls-mode: TLS also needs --tls-cert and"));
 }
 
+TEST(NodeConfigTest, TlsIsTurnedOffOnlyByNameAndWithoutCertificates) {
+  const NodeConfig config = Machine().Parse({"--tls-mode=Off"}).value().config;
+  EXPECT_TRUE(TlsIsTurnedOff(config));
+  EXPECT_EQ(TlsModeOf(config), TlsMode::kOff);
+  EXPECT_FALSE(TlsIsTurnedOff(NodeConfig()));
+  EXPECT_THAT(Machine().Error({"--tls-mode=off", "--tls-cert=c", "--tls-key=k", "--tls-ca=a"}),
+              StartsWith("--tls-mode: off contradicts --tls-cert;"));
+}
+
 TEST(NodeConfigTest, HttpLeavesLoopbackOnlyWhenTlsIsRequired) {
   const Machine tls{{{"TROUPE_TLS_CERT", "c"}, {"TROUPE_TLS_KEY", "k"}, {"TROUPE_TLS_CA", "ca"}}, {}};
   EXPECT_EQ(tls.Error({"--http=0.0.0.0:80"}), "(accepted)");
@@ -322,7 +331,7 @@ TEST(NodeConfigTest, ThreadsMemoryAndModeAreChecked) {
   EXPECT_EQ(ParseCount(config.threads), 1024);
   EXPECT_EQ(ParseSize(config.memory), NodeConfig::kMinMemory);
   for (const std::string wrong : {"--threads=0", "--threads=1025", "--threads=1.5", "--memory=256MB",
-                                  "--memory=536870912", "--memory=50%", "--tls-mode=off", "--metrics-listen=:9100"}) {
+                                  "--memory=536870912", "--memory=50%", "--tls-mode=no", "--metrics-listen=:9100"}) {
     EXPECT_THAT(Machine().Error({wrong}), StartsWith(wrong.substr(0, wrong.find('=')) + ": \""));
   }
 }

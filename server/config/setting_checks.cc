@@ -167,8 +167,8 @@ std::optional<std::string> ProductionSettingError(const std::string& name, const
   if (name == "pin-threads") return PinThreadsError(value);
   if (name == "peer-transport" && value != "grpc" && value != "tcp") return "is neither grpc nor tcp";
   if (value.empty()) return std::nullopt;
-  if (name == "tls-mode" && value != "required" && value != "transitional") {
-    return "is neither required nor transitional; for a node without TLS, set none of the tls settings";
+  if (name == "tls-mode" && value != "required" && value != "transitional" && value != "off") {
+    return "must be required, transitional or off";
   }
   if (name == "metrics-listen" && !IsHostPort(value, 0)) return "is neither HOST:PORT, such as 0.0.0.0:7401, nor off";
   if (name == "etcd-listen" && !IsHostPort(value, 0)) return "is neither HOST:PORT, such as 127.0.0.1:2379, nor off";
@@ -205,7 +205,14 @@ absl::Status CheckTlsCombination(const GivenSettings& settings) {
     if (file.value.empty()) missing.push_back("--" + name);
     if (!file.value.empty() && given == nullptr) given = &file;
   }
-  if (const GivenSetting& mode = settings.at("tls-mode"); given == nullptr && !mode.value.empty()) given = &mode;
+  const GivenSetting& mode = settings.at("tls-mode");
+  if (mode.value == "off") {
+    if (given == nullptr) return absl::OkStatus();
+    // Neither setting may win: a forgotten "off" would leave a node with certificates open.
+    return absl::InvalidArgumentError(absl::StrCat(mode.place, ": off contradicts ", given->place,
+                                                   "; remove the mode to use TLS, or the TLS files to run without it"));
+  }
+  if (given == nullptr && !mode.value.empty()) given = &mode;
   if (given == nullptr || missing.empty()) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat(given->place, ": TLS also needs ", absl::StrJoin(missing, " and "),
                                                  given->origin.starts_with("env ")

@@ -12,9 +12,9 @@ namespace troupe {
 // file are in PEM format.
 //
 // A client that is given no endpoints takes them from TROUPE_ENDPOINT, as the CLI does, and then also takes what is not
-// set here from the CLI's other variables.
+// set here from the CLI's other variables. Any other client reads only TROUPE_TLS_CA.
 struct ClientOptions {
-  // The CA certificates that nodes' certificates must lead to. Empty for the system's.
+  // The CA certificates that nodes' certificates must lead to. Empty for TROUPE_TLS_CA, or else the system's.
   std::string tls_ca;
   // A client certificate, followed by its intermediates, and its key.
   std::string tls_cert;

@@ -33,7 +33,6 @@ std::vector<std::string> SplitEndpoints(const std::string& list) {
 }
 
 void AddVariables(ClientOptions& options) {
-  if (options.tls_ca.empty()) options.tls_ca = Variable("TROUPE_TLS_CA");
   const std::string endpoints_only = Variable("TROUPE_ENDPOINTS_ONLY");
   options.endpoints_only |= endpoints_only == "true" || endpoints_only == "1";
   // A token from the environment would override the certificate that the caller has chosen.
@@ -51,6 +50,9 @@ void AddVariables(ClientOptions& options) {
 
 ClientTarget::ClientTarget(std::vector<std::string> given, ClientOptions given_options)
     : endpoints(SplitEndpoints(absl::StrJoin(given, ","))), options(std::move(given_options)) {
+  // Also with given endpoints, or the first request would go out in plaintext. Those endpoints may belong to another
+  // cluster than the variables do, so they get no certificate or token from there.
+  if (options.tls_ca.empty()) options.tls_ca = Variable("TROUPE_TLS_CA");
   if (given.empty()) {
     endpoints = SplitEndpoints(Variable("TROUPE_ENDPOINT"));
     if (endpoints.empty()) endpoints = {kDefaultEndpoint};

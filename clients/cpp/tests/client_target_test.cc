@@ -26,7 +26,7 @@ TEST(ClientTargetTest, ClientsStartAtRandomEndpointsUnlessTheOrderIsKept) {
 }
 
 // NOLINTBEGIN(concurrency-mt-unsafe)
-TEST(ClientTargetTest, TheVariablesCountOnlyWithoutEndpointsAndArgumentsWin) {
+TEST(ClientTargetTest, OnlyTheCaVariableCountsWithEndpointsAndArgumentsWin) {
   const std::map<std::string, std::string> variables = {
       {"TROUPE_ENDPOINT", "a:1,http://b:2/"}, {"TROUPE_TLS_CA", "ca"}, {"TROUPE_TOKEN_FILE", "file"}};
   for (const auto& [name, value] : variables) setenv(name.c_str(), value.c_str(), /*overwrite=*/1);
@@ -37,7 +37,9 @@ TEST(ClientTargetTest, TheVariablesCountOnlyWithoutEndpointsAndArgumentsWin) {
   const ClientTarget chosen({}, {.tls_cert = "cert", .tls_key = "key"});
   EXPECT_EQ(chosen.options.tls_ca, "ca");
   EXPECT_EQ(chosen.options.token_file, "");
-  EXPECT_EQ(ClientTarget({"c:3"}, {}).options.tls_ca, "");
+  EXPECT_EQ(ClientTarget({"c:3"}, {}).options.tls_ca, "ca");
+  EXPECT_EQ(ClientTarget({"c:3"}, {}).options.token_file, "");
+  EXPECT_EQ(ClientTarget({"c:3"}, {.tls_ca = "own"}).options.tls_ca, "own");
   EXPECT_THAT(ClientTarget({""}, {}).endpoints, ElementsAre(""));
   for (const auto& [name, value] : variables) unsetenv(name.c_str());
   EXPECT_THAT(ClientTarget({}, {}).endpoints, ElementsAre("127.0.0.1:7101"));

@@ -22,7 +22,8 @@ class Router;
 inline constexpr int kRetentionWarningPercent = 80;
 
 struct ConsumerLag {
-  enum class Limit : uint8_t { kNone, kMessages, kBytes, kAge };
+  // The default limit refuses appends, and the others delete messages.
+  enum class Limit : uint8_t { kNone, kDefault, kMessages, kBytes, kAge };
 
   bool at_risk() const { return lost > 0 || near != Limit::kNone; }
 

@@ -118,6 +118,7 @@ void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementR
     if (request.has_replication_factor()) status = SetReplicationFactor(map, request.replication_factor());
     if (status.ok() && request.has_restoring())
       status = SetRestoring(map, request.restoring(), request.restored_from());
+    if (status.ok() && request.number_floor() != 0) status = RaiseNumberFloor(map, request.number_floor());
     if (status.ok() && request.has_shards()) status = SetWantedShards(map, request.shards());
     if (!status.ok()) return status;
     if (request.has_paused()) map.paused = request.paused();

@@ -24,6 +24,10 @@ inline constexpr uint32_t kSplitVersion = 14;
 inline constexpr uint32_t kFingerprintVersion = 16;
 // The cluster map says whether a restore is unfinished, and which cluster a finished one has replaced.
 inline constexpr uint32_t kRestoreGuardVersion = 16;
+// The cluster map has a floor for the numbers of topics and state pools, and a topic stores the gaps in its numbers.
+inline constexpr uint32_t kNumberFloorVersion = 16;
+// A topic's default limit deletes no unread message, so a topic stores whether a user has chosen its limit.
+inline constexpr uint32_t kKeepUnreadVersion = 16;
 // Backups have format 8, which the previous release does not restore.
 inline constexpr uint32_t kBackupFormat8Version = 16;
 // A node serves only at the version of the previous release, or a later one. It first raises an older cluster to that

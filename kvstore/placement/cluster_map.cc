@@ -154,6 +154,7 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     row.set_unpaced_catch_up(map.unpaced_catch_up);
     row.set_restoring(map.restoring);
     row.set_origin(map.origin);
+    row.set_number_floor(map.number_floor);
   }
   std::string bytes(1, is_version_5 ? kVersion5Row : kVersionedRow);
   (void)row.AppendToString(&bytes);
@@ -187,6 +188,7 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
     map.unpaced_catch_up = row.unpaced_catch_up();
     map.restoring = row.restoring();
     map.origin = row.origin();
+    map.number_floor = row.number_floor();
   }
   for (const auto& node : row.nodes()) {
     if (node.state() > static_cast<uint32_t>(ClusterMap::NodeState::kRemoved)) return damaged;

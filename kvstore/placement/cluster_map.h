@@ -123,6 +123,9 @@ struct ClusterMap {
   bool restoring = false;         // whether a restore is unfinished, so that applications are turned away
   // The ID of the cluster that this one was restored or recovered from, or empty. Its clients may move to this one.
   std::string origin = {};
+  // Earlier clusters may have used the numbers up to this one, so topics and state pools continue above it. A restore
+  // and a recovery raise it.
+  uint64 number_floor = 0;
 
   // 0 for the empty map.
   int shards() const { return groups.empty() ? 0 : static_cast<int>(groups.size()) - 1; }

@@ -141,6 +141,14 @@ absl::Status SetRestoring(ClusterMap& map, bool restoring, const std::string& or
   return absl::OkStatus();
 }
 
+absl::Status RaiseNumberFloor(ClusterMap& map, uint64_t floor) {
+  // The numbers above the floor must not overflow.
+  if (floor > uint64_t{1} << 62) return absl::InvalidArgumentError("number_floor is at most 2^62");
+  absl::Status ready = RequireVersion(map.version, kNumberFloorVersion, "raising the numbers of topics and pools");
+  if (ready.ok()) map.number_floor = std::max(map.number_floor, floor);
+  return ready;
+}
+
 void SetAutoSplit(ClusterMap& map, bool on) {
   if (std::exchange(map.auto_split, on) != on) map.planned_shards = 0;
 }

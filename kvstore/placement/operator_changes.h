@@ -24,6 +24,8 @@ absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards);
 // An empty `origin` keeps the present one.
 absl::Status SetRestoring(ClusterMap& map, bool restoring, const std::string& origin);
+// Never lowers ClusterMap::number_floor.
+absl::Status RaiseNumberFloor(ClusterMap& map, uint64_t floor);
 // Turning it off drops the splits that are only planned.
 void SetAutoSplit(ClusterMap& map, bool on);
 // Plans the splits that the policy wants for so much data, if it is on and not paused. Unless `max_shards` is

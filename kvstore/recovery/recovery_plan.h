@@ -39,6 +39,7 @@ inline constexpr uint32_t kNodeNumberGap = 10'000;
 struct PlanOptions {
   uint32_t default_shards = 0;  // the number of shards at cluster version 5, where no node saves the map
   uint32_t nonce = 0;           // random, for the new cluster ID
+  int64_t unix_micros = 0;      // the wall clock, which the revisions follow (kvstore/keyspace/revision_floor.h)
 };
 
 // Shards without a usable replica are not an error: the plan recreates them, and the caller must ask for consent.

@@ -66,6 +66,7 @@ void AddAskTurn(pb::TurnBatch& batch, WaitingCall& waiting, OwnerIdentity& owner
   turn.set_read_only(ask.read_only());
   turn.set_id_high(id.first);
   turn.set_id_low(id.second);
+  if (ask.has_map()) *turn.mutable_map() = ask.map();
   if (!ask.sender().empty()) turn.set_sender(ask.sender());
   if (!ask.callers().empty()) *turn.mutable_callers() = ask.callers();
   if (const auto name = ShortNameOf(ask.call().actor()); name.has_value()) {

@@ -128,6 +128,8 @@ class Cluster final : private FrameReceiver {
 
   // All nodes, this one included, ascending by name. A node that is dead or has left stays in the list for a day.
   std::vector<swim::Member> Members() const { return directory_.Members(); }
+  // As Transport::WhyUnreached.
+  std::string WhyUnreached(const std::string& address) const { return transport_.WhyUnreached(address); }
   // How long the last probe of each live member took, by name.
   std::map<std::string, Duration> RoundTrips() const { return directory_.RoundTrips(); }
   // The node on which the actor of this name lives, or lived last.

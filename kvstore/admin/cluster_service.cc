@@ -207,8 +207,8 @@ void ClusterService::GetStatus(const cluster::v1::GetStatusRequest&, Duration ti
   const Duration patience = std::min(timeout / 2, kShardPatience);
   observer_.Observe(patience, [this, patience, done = std::move(done)](const PlacementSnapshot& snapshot) mutable {
     const auto gathering = std::make_shared<Gathering>(StatusOf(snapshot), std::move(done));
-    AskForProblems(gathering, patience);
-    AskForWarnings(gathering, patience);
+    AskForProblems(gathering, snapshot, patience);
+    AskForWarnings(gathering, snapshot, patience);
     AskForStats(gathering, snapshot, patience);
     if (snapshot.map.restoring) return;  // that is a problem, and not only a warning
     FindUnfinishedRestore(router_, snapshot.shards, patience,
@@ -216,7 +216,8 @@ void ClusterService::GetStatus(const cluster::v1::GetStatusRequest&, Duration ti
   });
 }
 
-void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering, Duration timeout) {
+void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot&,
+                                    Duration timeout) {
   for (const swim::Member& member : cluster_.Members()) {
     if (member.state != swim::State::kAlive || member.node.id == cluster_.self().id) continue;
     absl::StatusOr<Address<Store>> store = cluster_.Lookup<Store>(StoreName(member.node.name));
@@ -230,7 +231,8 @@ void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering,
 }
 
 // A node that does not answer adds none.
-void ClusterService::AskForWarnings(const std::shared_ptr<Gathering>& gathering, Duration timeout) {
+void ClusterService::AskForWarnings(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot&,
+                                    Duration timeout) {
   if (application_warnings_) {
     application_warnings_(timeout, [gathering](const absl::StatusOr<std::vector<Problem>>& warnings) {
       if (!warnings.ok()) return;

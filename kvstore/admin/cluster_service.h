@@ -46,8 +46,8 @@ class ClusterService {
   class Gathering;
 
   // These ask other nodes, and add what they answer.
-  void AskForProblems(const std::shared_ptr<Gathering>& gathering, Duration timeout);
-  void AskForWarnings(const std::shared_ptr<Gathering>& gathering, Duration timeout);
+  void AskForProblems(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot& snapshot, Duration timeout);
+  void AskForWarnings(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot& snapshot, Duration timeout);
   void AskForStats(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot& snapshot, Duration timeout);
   cluster::v1::GetStatusResponse StatusOf(const PlacementSnapshot& snapshot) const;
   void AddProblems(const PlacementSnapshot& snapshot, cluster::v1::GetStatusResponse& status) const;

@@ -20,6 +20,7 @@ struct ReplicationHealth {
   size_t fewest_voters = 0;
   size_t nodes_may_fail = 0;
   // The shards with fewer in-sync voters than they should have. A move or split alone does not put a shard here.
+  // A shard that should have a standby is here until that is in sync.
   std::vector<ShardId> under_replicated;
   bool map_group_under_replicated = false;
 };

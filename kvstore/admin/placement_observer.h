@@ -21,7 +21,7 @@ class PlacementObserver {
  public:
   PlacementObserver(Cluster& cluster, Router& router, std::shared_ptr<const Beats> beats, Duration replace_after);
 
-  // Groups that do not answer within `timeout` have no state in the snapshot.
+  // Groups that do not answer within `timeout` have no state in the snapshot, and such members count as down.
   void Observe(Duration timeout, absl::AnyInvocable<void(PlacementSnapshot)> done) const;
   // Sends no request. `states` are those that the caller has from the router.
   PlacementSnapshot ObserveLocally(const std::vector<std::optional<ShardState>>& states) const;

@@ -39,6 +39,8 @@ struct PlacementSnapshot {
   NodeConditions conditions;
   std::set<uint32_t> unwritable;  // the nodes that have lost files, or have no space at all
   std::vector<Joining> joining;
+  // The members that gossip takes for alive, but that did not answer for this snapshot. They are down in `conditions`.
+  std::vector<swim::Node> silent;
   bool newer_map_exists = false;
   StatesByShard shards;  // during a split, `map` may be ahead of these or behind them
   std::optional<ShardState> map_group;

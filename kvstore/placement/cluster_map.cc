@@ -56,7 +56,7 @@ raft::ReplicaId ClusterMap::Group::ReplicaOn(uint32_t node) const {
   for (const auto* replicas : {&target, &leaving}) {
     if (const auto found = std::ranges::find(*replicas, node, NodeOf); found != replicas->end()) return *found;
   }
-  return raft::kNobody;
+  return NodeOf(standby) == node ? standby : raft::kNobody;
 }
 
 std::vector<raft::ReplicaId> ClusterMap::Group::Replicas() const {
@@ -66,6 +66,7 @@ std::vector<raft::ReplicaId> ClusterMap::Group::Replicas() const {
       if (std::ranges::count(all, replica) == 0) all.push_back(replica);
     }
   }
+  if (standby != raft::kNobody) all.push_back(standby);
   return all;
 }
 
@@ -138,6 +139,7 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     for (const raft::ReplicaId replica : group.leaving) out.add_leaving(replica.value());
     out.set_leader(group.leader.value());
     out.set_epoch(group.epoch);
+    out.set_standby(group.standby.value());
   }
   if (!is_version_5) {
     row.set_cluster_version(map.version);
@@ -201,8 +203,9 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
     const auto shard = static_cast<ShardId>(group.shard());
     map.groups[shard] = is_version_5
                             ? UnmovedGroup(shard, ReplicaIds(group.copies()))
-                            : ClusterMap::Group{ReplicaIds(group.copies()), group.epoch(), ReplicaIds(group.members()),
-                                                ReplicaIds(group.leaving()), raft::ReplicaId(group.leader())};
+                            : ClusterMap::Group{ReplicaIds(group.copies()),      group.epoch(),
+                                                ReplicaIds(group.members()),     ReplicaIds(group.leaving()),
+                                                raft::ReplicaId(group.leader()), raft::ReplicaId(group.standby())};
   }
   if (!IsWellFormed(map)) return damaged;
   if (is_version_5) MarkReplacedNodes(map);

@@ -92,11 +92,13 @@ struct ClusterMap {
     std::vector<raft::ReplicaId> leaving;
     // The replica of the target that should lead, so that the nodes share the work.
     raft::ReplicaId leader;
+    // A replica that follows the only voter without a vote, or kNobody (standby_planner.h). It is in no list above.
+    raft::ReplicaId standby = {};
 
     bool Moving() const { return members != target || !leaving.empty(); }
-    // The node's replica in `target` or `leaving`; kNobody if it has none.
+    // The node's replica in `target`, `leaving` or `standby`; kNobody if it has none.
     raft::ReplicaId ReplicaOn(uint32_t node) const;
-    // All replicas that may be members now, the confirmed ones first.
+    // All replicas that may be members now, the confirmed ones first, and the standby last.
     std::vector<raft::ReplicaId> Replicas() const;
     bool operator==(const Group&) const = default;
   };

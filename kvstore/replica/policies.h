@@ -36,6 +36,7 @@ struct DesiredPlacement {
   std::span<const raft::ReplicaId> voters;  // empty if unknown
   raft::ReplicaId leader;
   std::span<const raft::ReplicaId> drained;
+  raft::ReplicaId standby = {};  // a learner that is never promoted, or kNobody
 
   bool Wants(raft::ReplicaId id) const;
   bool IsDrained(raft::ReplicaId id) const;
@@ -49,7 +50,7 @@ struct MembershipStep {
   bool operator==(const MembershipStep&) const = default;
 };
 // The next step towards the desired voters: add learners, let them catch up, promote them, transfer leadership, remove
-// the old voters. No step leaves the group without a caught-up quorum.
+// the old voters, add the standby. No step leaves the group without a caught-up quorum.
 MembershipStep NextMembershipStep(const GroupStatus& group, const DesiredPlacement& desired);
 
 enum class TransferReason {

@@ -1,5 +1,6 @@
 // The file PROBATION in a data directory, which exists until the node is established (server/node/probation.h). Its
 // three lines are the cluster's ID, the minutes left, and the address of the node that has claimed this one, if any.
+// A fourth line says "elected" if --bootstrap-expect has created the cluster.
 #ifndef TROUPE_SERVER_RUNTIME_PROBATION_FILE_H_
 #define TROUPE_SERVER_RUNTIME_PROBATION_FILE_H_
 

@@ -111,7 +111,8 @@ struct WantedCopies {
   // Replicas on nodes that are draining or being decommissioned. They lead only if no other can.
   std::vector<raft::ReplicaId> drained = {};
   split::SplitOrder split_order = split::SplitOrder::kNone;
-  uint32_t split_attempt = 0;  // the attempt that the order belongs to
+  uint32_t split_attempt = 0;    // the attempt that the order belongs to
+  raft::ReplicaId standby = {};  // see ClusterMap::Group
 
   bool operator==(const WantedCopies&) const = default;
 };

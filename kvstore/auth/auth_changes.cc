@@ -6,13 +6,13 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/auth/prefix_kinds.h"
 #include "kvstore/auth/token.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/keyspace_name.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe::auth {
 namespace {
 
-using internal::v1::RoleRow;
 using internal::v1::TokenRow;
 using internal::v1::UserRow;
 using RepeatedStrings = google::protobuf::RepeatedPtrField<std::string>;
@@ -78,7 +78,7 @@ absl::Status CheckPrefixLimits(const std::string& owner, const Permissions& perm
   for (const PrefixKind& kind : kPrefixKinds) {
     const std::vector<std::string>& prefixes = permissions.*kind.in_policy;
     count += prefixes.size();
-    for (const std::string& prefix : prefixes) bytes += prefix.size();
+    for (const std::string& prefix : prefixes) bytes += PrefixOfGrant(prefix).size();
   }
   if (count <= kMaxPrefixes && bytes <= kMaxPrefixBytes) return absl::OkStatus();
   return absl::OutOfRangeError(absl::StrCat(owner, " would have ", count, " prefixes with ", bytes,
@@ -100,14 +100,33 @@ absl::Status CheckRoleLimits(const AuthRows& rows, const std::string& role) {
   return status;
 }
 
-absl::Status RevokePermissions(const std::string& name, const v1::Permissions& revoked, RoleRow& role) {
+absl::Status CheckGrants(const PrefixKind& kind, const RepeatedStrings& grants) {
+  if (std::find(grants.begin(), grants.end(), "") == grants.end()) return absl::OkStatus();
+  // It usually comes from a variable that is not set.
+  return absl::InvalidArgumentError(
+      absl::StrCat("the grant of ", kind.name, " is empty; for everything, write --", kind.name, "='*'"));
+}
+
+// Gives each grant one spelling, since "app/*" and "app/" cover the same.
+RepeatedStrings Normalized(RepeatedStrings grants) {
+  for (std::string& grant : grants) {
+    if (!IsGrantOfName(grant)) grant = GrantOfPrefix(PrefixOfGrant(grant));
+  }
+  return grants;
+}
+
+absl::Status RevokePermissions(const std::string& name, const v1::Permissions& revoked, v1::Permissions& role) {
   const auto lacks = [&](const std::string& permission) {
     return absl::NotFoundError(
         absl::StrCat("role ", name, " does not have the permission ", permission, "; see `troupe auth role list`"));
   };
   for (const PrefixKind& kind : kPrefixKinds) {
-    const std::string* prefix = RemoveAll((revoked.*kind.in_message)(), *(role.*kind.mutable_in_row)());
-    if (prefix != nullptr) return lacks(absl::StrCat(kind.name, " ", KeyForPeople(*prefix)));
+    const RepeatedStrings removed = Normalized((revoked.*kind.in_message)());
+    RepeatedStrings& held = *(role.*kind.mutable_in_message)();
+    const std::string* missing = RemoveAll(removed, held);
+    if (missing == nullptr) continue;
+    const bool has_prefix = std::find(held.begin(), held.end(), *missing + "*") != held.end();
+    return lacks(absl::StrCat(kind.name, " ", KeyForPeople(*missing), has_prefix ? ", but has it with a final *" : ""));
   }
   if (revoked.monitor() && !role.monitor()) return lacks("monitor");
   if (revoked.admin() && !role.admin()) return lacks("admin");
@@ -189,15 +208,34 @@ absl::Status UpdateRole(AuthRows& rows, const v1::UpdateRoleRequest& request) {
   status.Update(CheckExistence("role", name, rows.roles.contains(name), request.create()));
   for (const PrefixKind& kind : kPrefixKinds) {
     status.Update(CheckListSizes({&(granted.*kind.in_message)(), &(revoked.*kind.in_message)()}));
+    status.Update(CheckGrants(kind, (granted.*kind.in_message)()));
+    status.Update(CheckGrants(kind, (revoked.*kind.in_message)()));
   }
   if (!status.ok()) return status;
-  RoleRow& role = rows.roles[name];
+  v1::Permissions role = PermissionsInRow(rows.roles[name]);
   if (status = RevokePermissions(name, revoked, role); !status.ok()) return status;
-  if (granted.ByteSizeLong() == 0) return absl::OkStatus();
-  for (const PrefixKind& kind : kPrefixKinds) AddAll((granted.*kind.in_message)(), *(role.*kind.mutable_in_row)());
+  for (const PrefixKind& kind : kPrefixKinds) {
+    AddAll(Normalized((granted.*kind.in_message)()), *(role.*kind.mutable_in_message)());
+  }
   if (granted.monitor()) role.set_monitor(true);
   if (granted.admin()) role.set_admin(true);
-  return CheckRoleLimits(rows, name);
+  StorePermissions(role, rows.roles[name]);
+  return granted.ByteSizeLong() == 0 ? absl::OkStatus() : CheckRoleLimits(rows, name);
+}
+
+absl::Status CheckGrantsAtVersion(const v1::Permissions& granted, uint32_t cluster_version) {
+  if (cluster_version >= kExactGrantsVersion) return absl::OkStatus();
+  for (const PrefixKind& kind : kPrefixKinds) {
+    // Roles must be able to get `inspect` before they lose it. Release 0.7 keeps the field, and has no use for it.
+    if (kind.in_row == nullptr) continue;
+    for (const std::string& grant : (granted.*kind.in_message)()) {
+      if (!IsGrantOfName(grant)) continue;
+      return RequireVersion(cluster_version, kExactGrantsVersion,
+                            absl::StrCat("without a final *, which grants a plain prefix, the permission ", kind.name,
+                                         " ", KeyForPeople(grant)));
+    }
+  }
+  return absl::OkStatus();
 }
 
 absl::Status DeleteRole(AuthRows& rows, const std::string& name) {

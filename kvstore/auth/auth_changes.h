@@ -23,6 +23,8 @@ inline constexpr size_t kMaxPrefixes = 256;
 inline constexpr size_t kMaxPrefixBytes = 16 << 10;
 
 absl::Status UpdateRole(AuthRows& rows, const v1::UpdateRoleRequest& request);
+// kFailedPrecondition for a grant that a node of release 0.7 would ignore.
+absl::Status CheckGrantsAtVersion(const v1::Permissions& granted, uint32_t cluster_version);
 absl::Status DeleteRole(AuthRows& rows, const std::string& name);
 absl::Status UpdateUser(AuthRows& rows, const v1::UpdateUserRequest& request);
 absl::Status DeleteUser(AuthRows& rows, const std::string& name);

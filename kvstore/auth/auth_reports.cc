@@ -1,7 +1,5 @@
 #include "kvstore/auth/auth_reports.h"
 
-#include "kvstore/auth/prefix_kinds.h"
-
 namespace troupe::auth {
 namespace {
 
@@ -17,10 +15,7 @@ v1::Role ReportRole(const AuthRows& rows, const std::string& name) {
   v1::Role role;
   role.set_name(name);
   role.set_built_in(IsBuiltInRole(name));
-  v1::Permissions& permissions = *role.mutable_permissions();
-  for (const PrefixKind& kind : kPrefixKinds) *(permissions.*kind.mutable_in_message)() = (row.*kind.in_row)();
-  permissions.set_monitor(row.monitor());
-  permissions.set_admin(row.admin());
+  *role.mutable_permissions() = PermissionsInRow(row);
   *role.mutable_etcd_permissions() = row.etcd_permissions();
   return role;
 }

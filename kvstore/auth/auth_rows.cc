@@ -46,6 +46,12 @@ const internal::v1::RoleRow* NewBuiltInRole(bool admin) {
   return role;
 }
 
+void SortAndDeduplicate(std::vector<std::string>& grants) {
+  std::ranges::sort(grants);
+  grants.erase(std::unique(grants.begin(), grants.end()), grants.end());
+  grants.shrink_to_fit();
+}
+
 KeyBounds BoundsOfPermission(const auth::v1::EtcdPermission& permission) {
   if (permission.range_end().empty()) return {permission.key(), permission.key() + '\0'};
   const bool is_unbounded = permission.range_end() == std::string_view("\0", 1);
@@ -107,6 +113,35 @@ absl::Time ExpiryOf(const internal::v1::TokenRow& token) {
   return token.expire_unix_ms() == 0 ? absl::InfiniteFuture() : absl::FromUnixMillis(token.expire_unix_ms());
 }
 
+auth::v1::Permissions PermissionsInRow(const internal::v1::RoleRow& role) {
+  auth::v1::Permissions permissions = role.other_grants();
+  for (const auth::PrefixKind& kind : auth::kPrefixKinds) {
+    if (kind.in_row == nullptr) continue;
+    auth::PrefixKind::List& grants = *(permissions.*kind.mutable_in_message)();
+    for (const std::string& prefix : (role.*kind.in_row)()) grants.Add(GrantOfPrefix(prefix));
+    std::sort(grants.begin(), grants.end());
+  }
+  permissions.set_monitor(role.monitor());
+  permissions.set_admin(role.admin());
+  return permissions;
+}
+
+void StorePermissions(const auth::v1::Permissions& permissions, internal::v1::RoleRow& role) {
+  role.clear_other_grants();
+  for (const auth::PrefixKind& kind : auth::kPrefixKinds) {
+    if (kind.in_row != nullptr) (role.*kind.mutable_in_row)()->Clear();
+    for (const std::string& grant : (permissions.*kind.in_message)()) {
+      if (kind.in_row == nullptr || IsGrantOfName(grant)) {
+        *(role.mutable_other_grants()->*kind.mutable_in_message)()->Add() = grant;
+      } else {
+        *(role.*kind.mutable_in_row)()->Add() = PrefixOfGrant(grant);
+      }
+    }
+  }
+  role.set_monitor(permissions.monitor());
+  role.set_admin(permissions.admin());
+}
+
 AuthRows AuthRows::Decode(const std::vector<KeyRecord>& rows) {
   AuthRows decoded;
   for (const KeyRecord& row : rows) {
@@ -145,17 +180,15 @@ Permissions AuthRows::PermissionsOf(const internal::v1::UserRow& user) const {
   for (const std::string& name : user.roles()) {
     const internal::v1::RoleRow* const role = FindRole(name);
     if (role == nullptr) continue;
+    const auth::v1::Permissions permissions = PermissionsInRow(*role);
     for (const auth::PrefixKind& kind : auth::kPrefixKinds) {
-      std::ranges::copy((role->*kind.in_row)(), std::back_inserter(all.*kind.in_policy));
+      std::ranges::copy((permissions.*kind.in_message)(), std::back_inserter(all.*kind.in_policy));
     }
     all.monitor |= role->monitor();
     all.admin |= role->admin();
   }
   for (const auth::PrefixKind& kind : auth::kPrefixKinds) {
-    std::vector<std::string>& prefixes = all.*kind.in_policy;
-    std::ranges::sort(prefixes);
-    prefixes.erase(std::unique(prefixes.begin(), prefixes.end()), prefixes.end());
-    prefixes.shrink_to_fit();
+    SortAndDeduplicate(all.*kind.in_policy);
   }
   return all;
 }
@@ -170,12 +203,18 @@ std::vector<const auth::v1::EtcdPermission*> AuthRows::EtcdPermissionsOf(const i
   return all;
 }
 
-AuthPolicy AuthRows::ToPolicy() const {
+AuthPolicy AuthRows::ToPolicy(uint32_t cluster_version) const {
   std::vector<AuthUser> all_users;
   all_users.reserve(users.size());
   for (const auto& [name, user] : users) {
+    Permissions permissions = PermissionsOf(user);
+    // Nodes of release 0.7 may still serve, and they show an actor's data to all who may call it.
+    if (cluster_version < kExactGrantsVersion) {
+      std::ranges::copy(permissions.call, std::back_inserter(permissions.inspect));
+      SortAndDeduplicate(permissions.inspect);
+    }
     all_users.push_back({.name = name,
-                         .permissions = PermissionsOf(user),
+                         .permissions = std::move(permissions),
                          .keyspace = user.keyspace(),
                          .keyspace_read_only = user.keyspace_read_only(),
                          .has_native_roles = !user.roles().empty(),

@@ -4,6 +4,7 @@
 #ifndef TROUPE_KVSTORE_AUTH_AUTH_ROWS_H_
 #define TROUPE_KVSTORE_AUTH_AUTH_ROWS_H_
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -38,6 +39,13 @@ bool IsEtcdRoleName(std::string_view stored_name);
 bool IsBuiltInRole(std::string_view name);
 absl::Time ExpiryOf(const internal::v1::TokenRow& token);
 
+// Convert between a role's row and its permissions, whose lists are sorted.
+auth::v1::Permissions PermissionsInRow(const internal::v1::RoleRow& role);
+void StorePermissions(const auth::v1::Permissions& permissions, internal::v1::RoleRow& role);
+
+// From this cluster version on, `call` no longer includes `inspect`, and a grant may cover a single name.
+inline constexpr uint32_t kExactGrantsVersion = 16;
+
 struct AuthRows {
   static AuthRows Decode(const std::vector<KeyRecord>& rows);
   // The values of all rows but the revision, by key.
@@ -49,7 +57,7 @@ struct AuthRows {
   Permissions PermissionsOf(const internal::v1::UserRow& user) const;
   // The permissions of all the user's etcd roles. They point into `roles`.
   std::vector<const auth::v1::EtcdPermission*> EtcdPermissionsOf(const internal::v1::UserRow& user) const;
-  AuthPolicy ToPolicy() const;
+  AuthPolicy ToPolicy(uint32_t cluster_version = kExactGrantsVersion) const;
 
   // The built-in user and roles are not stored.
   std::map<std::string, internal::v1::UserRow> users;

@@ -214,6 +214,8 @@ void AuthService::ListRoles(const auth::v1::ListRolesRequest&, Duration timeout,
 }
 
 void AuthService::UpdateRole(const auth::v1::UpdateRoleRequest& request, Duration timeout, Done<auth::v1::Role> done) {
+  const absl::Status storable = auth::CheckGrantsAtVersion(request.grant(), cache_.ClusterVersion());
+  if (!storable.ok()) return done(storable);
   // No user has a new role yet.
   const bool grants = !request.create() && request.grant().ByteSizeLong() > 0;
   Submit<auth::v1::Role>([request](AuthRows& rows) { return auth::UpdateRole(rows, request); },

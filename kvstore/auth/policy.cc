@@ -3,37 +3,75 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "kvstore/auth/token.h"
 
 namespace troupe {
 namespace {
 
-bool StartsWithAny(std::string_view text, const std::vector<std::string>& prefixes) {
-  return std::ranges::any_of(prefixes, [text](const std::string& prefix) { return text.starts_with(prefix); });
+using Grants = std::vector<std::string>;
+
+// A dot or a hyphen separates nothing in a key or an actor's ID, or "user:ann" would cover "user:ann.smith".
+constexpr std::string_view kPathSeparators = "/:";
+constexpr std::string_view kTopicSeparators = ".";
+
+// Whether the grant covers everything that begins with `prefix`.
+bool GrantCoversPrefix(std::string_view grant, std::string_view prefix, std::string_view separators) {
+  if (!IsGrantOfName(grant)) return prefix.starts_with(PrefixOfGrant(grant));
+  return prefix.size() > grant.size() && prefix.starts_with(grant) &&
+         separators.find(prefix[grant.size()]) != std::string_view::npos;
 }
 
-bool CoversName(std::string_view name, char separator, const std::vector<std::string>& prefixes) {
-  return std::ranges::any_of(prefixes, [name, separator](const std::string& prefix) {
-    return name.starts_with(prefix) ||
-           (prefix.size() == name.size() + 1 && prefix.back() == separator && prefix.starts_with(name));
+bool CoversPrefix(const Grants& grants, std::string_view prefix, std::string_view separators = kPathSeparators) {
+  return std::ranges::any_of(grants,
+                             [&](const std::string& grant) { return GrantCoversPrefix(grant, prefix, separators); });
+}
+
+bool CoversName(const Grants& grants, std::string_view name) {
+  return std::ranges::any_of(grants, [name](const std::string& grant) {
+    return grant == name || GrantCoversPrefix(grant, name, kPathSeparators);
   });
+}
+
+bool CoversTopic(const Grants& grants, std::string_view name) {
+  return CoversPrefix(grants, std::string(name).append(kTopicSeparators), kTopicSeparators);
 }
 
 }  // namespace
 
-bool Permissions::CanRead(std::string_view key) const { return admin || StartsWithAny(key, read); }
-bool Permissions::CanWrite(std::string_view key) const { return admin || StartsWithAny(key, write); }
-bool Permissions::CanCall(std::string_view actor) const { return admin || StartsWithAny(actor, call); }
-bool Permissions::CanManage(std::string_view actor) const { return admin || StartsWithAny(actor, manage); }
-bool Permissions::CanPublish(std::string_view topic) const { return admin || CoversName(topic, '.', publish); }
-bool Permissions::CanUsePool(std::string_view name) const { return admin || CoversName(name, '.', pool); }
-bool Permissions::CanHost(std::string_view type) const { return admin || CoversName(type, ':', host); }
+bool IsGrantOfName(std::string_view grant) {
+  // Any character beyond ASCII counts as a letter.
+  return !grant.empty() && (absl::ascii_isalnum(grant.back()) || !absl::ascii_isascii(grant.back()));
+}
+
+std::string GrantOfPrefix(std::string_view prefix) {
+  const bool needs_star = prefix.empty() || prefix.ends_with('*') || IsGrantOfName(prefix);
+  return std::string(prefix).append(needs_star ? "*" : "");
+}
+
+std::string_view PrefixOfGrant(std::string_view grant) {
+  return grant.ends_with('*') ? grant.substr(0, grant.size() - 1) : grant;
+}
+
+bool Permissions::CanRead(std::string_view key) const { return admin || CoversName(read, key); }
+bool Permissions::CanWrite(std::string_view key) const { return admin || CoversName(write, key); }
+bool Permissions::CanCall(std::string_view actor) const { return admin || CoversName(call, actor); }
+bool Permissions::CanManage(std::string_view actor) const { return admin || CoversName(manage, actor); }
+bool Permissions::CanInspect(std::string_view actor) const { return admin || CoversName(inspect, actor); }
+bool Permissions::CanReadAll(std::string_view prefix) const { return admin || CoversPrefix(read, prefix); }
+bool Permissions::CanWriteAll(std::string_view prefix) const { return admin || CoversPrefix(write, prefix); }
+bool Permissions::CanCallAll(std::string_view prefix) const { return admin || CoversPrefix(call, prefix); }
+bool Permissions::CanInspectAll(std::string_view prefix) const { return admin || CoversPrefix(inspect, prefix); }
+bool Permissions::CanPublish(std::string_view topic) const { return admin || CoversTopic(publish, topic); }
+bool Permissions::CanUsePool(std::string_view name) const { return admin || CoversTopic(pool, name); }
+bool Permissions::CanInspectPoolOrTopic(std::string_view name) const { return admin || CoversTopic(inspect, name); }
+bool Permissions::CanHost(std::string_view type) const { return admin || CoversPrefix(host, std::string(type) + ":"); }
 
 bool Permissions::CanSubscribe(std::string_view pattern) const {
   if (admin) return true;
   const size_t wildcard = pattern.find_first_of("*#");
-  if (wildcard == std::string_view::npos) return CoversName(pattern, '.', subscribe);
-  return StartsWithAny(pattern.substr(0, wildcard), subscribe);
+  if (wildcard == std::string_view::npos) return CoversTopic(subscribe, pattern);
+  return CoversPrefix(subscribe, pattern.substr(0, wildcard), kTopicSeparators);
 }
 
 bool EtcdRights::HasRole(std::string_view role) const { return std::ranges::find(roles, role) != roles.end(); }

@@ -23,26 +23,39 @@ inline constexpr char kAdminUser[] = "admin";
 // The role of etcd's API that allows a whole keyspace and the management of its users. It need not be stored.
 inline constexpr char kEtcdRootRole[] = "root";
 
+// Whether a grant covers one name and what is below it, as "account:42" does. Any other grant is a plain prefix.
+bool IsGrantOfName(std::string_view grant);
+// The grant of everything that begins with `prefix`, and its inverse. A final "*" is written only where it is needed.
+std::string GrantOfPrefix(std::string_view prefix);
+std::string_view PrefixOfGrant(std::string_view grant);
+
 // As troupe.auth.v1.Permissions. `admin` implies all others.
 struct Permissions {
   std::vector<std::string> read = {}, write = {}, call = {};
   bool monitor = false;
   bool admin = false;
-  std::vector<std::string> publish = {}, subscribe = {}, pool = {}, host = {}, manage = {};
+  std::vector<std::string> publish = {}, subscribe = {}, pool = {}, host = {}, manage = {}, inspect = {};
 
-  // Given a prefix, this tells whether all keys with that prefix may be read.
   bool CanRead(std::string_view key) const;
   bool CanWrite(std::string_view key) const;
   bool CanCall(std::string_view actor) const;
   bool CanManage(std::string_view actor) const;
+  bool CanInspect(std::string_view actor) const;
+  // These four are about all keys or actors that begin with `prefix`.
+  bool CanReadAll(std::string_view prefix) const;
+  bool CanWriteAll(std::string_view prefix) const;
+  bool CanCallAll(std::string_view prefix) const;
+  bool CanInspectAll(std::string_view prefix) const;
   bool CanMonitor() const { return monitor || admin; }
 
   // A name counts as ending in its separator, so the prefix "orders." covers "orders" and "orders.eu", but not
   // "orders2". Otherwise it could not allow the pattern "orders.#", which matches "orders".
   bool CanPublish(std::string_view topic) const;
-  // Whether the prefixes cover every topic that the pattern can match.
+  // Whether the grants cover every topic that the pattern can match.
   bool CanSubscribe(std::string_view pattern) const;
   bool CanUsePool(std::string_view name) const;
+  // For the errors of a worker pool's or a topic's handlers.
+  bool CanInspectPoolOrTopic(std::string_view name) const;
   // The separator is ":", as in the names of the type's actors.
   bool CanHost(std::string_view type) const;
 };

@@ -7,6 +7,7 @@
 #include "cluster/health/health.h"
 #include "kvstore/auth/auth_changes.h"
 #include "kvstore/auth/auth_rows.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 #include "kvstore/service/system_rows.h"
@@ -74,6 +75,11 @@ void PolicyCache::Start() {
   if (enabled()) Tick();
 }
 
+uint32_t PolicyCache::ClusterVersion() const {
+  const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
+  return map->nodes.empty() ? kNewestClusterVersion : map->version;
+}
+
 absl::StatusOr<std::shared_ptr<const AuthPolicy>> PolicyCache::Current() const {
   const Instant now = executor_.Now();
   const MutexLock lock(mutex_);
@@ -126,12 +132,13 @@ void PolicyCache::Poll() {
   lock.Unlock();
   rows_.Read(SystemKind::kAuth, kAuthRevisionKey, kPolicyReadTimeout)
       .Then([this, sent](const absl::StatusOr<std::optional<Record>>& revision) {
+        const uint32_t version = ClusterVersion();
         bool changed = false;
         {
           const MutexLock answer_lock(mutex_);
           if (!revision.ok()) {
             last_error_ = revision.status();
-          } else if (policy_ != nullptr && *revision == revision_) {
+          } else if (policy_ != nullptr && *revision == revision_ && version == policy_version_) {
             Confirm(sent);
           } else {
             changed = true;
@@ -167,10 +174,12 @@ void PolicyCache::Install(const std::vector<KeyRecord>& stored, Sent sent) {
   const AuthRows rows = AuthRows::Decode(stored);
   ReportUnreadable(rows, health_);
   ReportPolicySize(stored, health_);
+  const uint32_t version = ClusterVersion();
   // After the swap this holds the old policy, which is then freed outside the lock.
-  std::shared_ptr<const AuthPolicy> policy = std::make_shared<const AuthPolicy>(rows.ToPolicy());
+  std::shared_ptr<const AuthPolicy> policy = std::make_shared<const AuthPolicy>(rows.ToPolicy(version));
   const MutexLock lock(mutex_);
-  if (policy_ == nullptr || rows.revision != revision_) policy_.swap(policy);
+  if (policy_ == nullptr || rows.revision != revision_ || version != policy_version_) policy_.swap(policy);
+  policy_version_ = version;
   revision_ = rows.revision;
   Confirm(sent);
 }

@@ -36,6 +36,8 @@ class PolicyCache final : public PolicySource {
 
   void Start();
   bool enabled() const { return use_.any(); }
+  // As far as this node knows. Without a map it assumes the newest version, at which roles grant the least.
+  uint32_t ClusterVersion() const;
 
   absl::StatusOr<std::shared_ptr<const AuthPolicy>> Current() const override;
   std::shared_ptr<const AuthPolicy> Latest() const override;
@@ -73,6 +75,7 @@ class PolicyCache final : public PolicySource {
   mutable Mutex mutex_;
   std::shared_ptr<const AuthPolicy> policy_ TROUPE_GUARDED_BY(mutex_);  // null until the first load
   std::optional<Record> revision_ TROUPE_GUARDED_BY(mutex_);
+  uint32_t policy_version_ TROUPE_GUARDED_BY(mutex_) = 0;  // the cluster version for which `policy_` was made
   uint64_t requests_ TROUPE_GUARDED_BY(mutex_) = 0;
   Sent confirmed_ TROUPE_GUARDED_BY(mutex_);
   // The policy is not served until this request or a later one has confirmed it.

@@ -1,4 +1,4 @@
-// The permissions that are lists of prefixes, and where each of their three representations keeps them.
+// The permissions that are lists of grants, and where each of their three representations keeps them.
 #ifndef TROUPE_KVSTORE_AUTH_PREFIX_KINDS_H_
 #define TROUPE_KVSTORE_AUTH_PREFIX_KINDS_H_
 
@@ -19,6 +19,7 @@ struct PrefixKind {
   std::vector<std::string> Permissions::*in_policy;
   const List& (v1::Permissions::*in_message)() const;
   List* (v1::Permissions::*mutable_in_message)();
+  // Both are null for a permission that is stored only in RoleRow.other_grants.
   const List& (Row::*in_row)() const;
   List* (Row::*mutable_in_row)();
 };
@@ -40,6 +41,7 @@ inline constexpr PrefixKind kPrefixKinds[] = {
      &PrefixKind::Row::mutable_host},
     {"manage", &Permissions::manage, &v1::Permissions::manage, &v1::Permissions::mutable_manage,
      &PrefixKind::Row::manage, &PrefixKind::Row::mutable_manage},
+    {"inspect", &Permissions::inspect, &v1::Permissions::inspect, &v1::Permissions::mutable_inspect, nullptr, nullptr},
 };
 
 }  // namespace troupe::auth

@@ -56,6 +56,19 @@ absl::Status CheckRole(const Principal& principal, Who who) {
   return absl::OkStatus();
 }
 
+absl::Status CheckActorGrant(const Principal& principal, const Access& access) {
+  const Permissions& permissions = principal.user->permissions;
+  const std::string_view actor = access.target;
+  if (!permissions.admin && IsReservedActorType(actor.substr(0, actor.find(':')))) {
+    return absl::PermissionDeniedError(KeyForPeople(actor) + kReservedTypeRemedy);
+  }
+  if (access.kind != AccessKind::kInspect && permissions.CanCall(actor)) return absl::OkStatus();
+  if (access.kind != AccessKind::kCall && permissions.CanInspect(actor)) return absl::OkStatus();
+  if (access.kind != AccessKind::kInspect) return Lacks(principal, "may not call the actor " + KeyForPeople(actor));
+  return Lacks(principal,
+               "may not inspect the actor " + KeyForPeople(actor) + ", which needs the permission --inspect");
+}
+
 absl::Status CheckGrant(const Principal& principal, const Access& access) {
   const Permissions& permissions = principal.user->permissions;
   const auto denied = [&](const char* what) { return Lacks(principal, what + KeyForPeople(access.target)); };
@@ -63,21 +76,26 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
     case AccessKind::kRead:
       return permissions.CanRead(access.target) ? absl::OkStatus() : denied("may not read the key ");
     case AccessKind::kList:
-      return permissions.CanRead(access.target) ? absl::OkStatus() : denied("may not read all keys with the prefix ");
+      return permissions.CanReadAll(access.target) ? absl::OkStatus()
+                                                   : denied("may not read all keys with the prefix ");
     case AccessKind::kWrite:
       return permissions.CanWrite(access.target) ? absl::OkStatus() : denied("may not write the key ");
     case AccessKind::kWritePrefix:
-      return permissions.CanWrite(access.target) ? absl::OkStatus() : denied("may not write all keys with the prefix ");
+      return permissions.CanWriteAll(access.target) ? absl::OkStatus()
+                                                    : denied("may not write all keys with the prefix ");
     case AccessKind::kLease:
       if (permissions.admin || !permissions.write.empty()) return absl::OkStatus();
       return Lacks(principal, "needs the permission to write some key in order to use leases");
     case AccessKind::kCall:
-      if (!permissions.admin && IsReservedActorType(access.target.substr(0, access.target.find(':')))) {
-        return absl::PermissionDeniedError(KeyForPeople(access.target) + kReservedTypeRemedy);
-      }
-      return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the actor ");
+    case AccessKind::kInspect:
+    case AccessKind::kCallOrInspect:
+      return CheckActorGrant(principal, access);
+    case AccessKind::kCallOrInspectPrefix:
+      if (permissions.CanInspectAll(access.target)) return absl::OkStatus();
+      [[fallthrough]];
     case AccessKind::kCallPrefix:
-      return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call all actors with the prefix ");
+      return permissions.CanCallAll(access.target) ? absl::OkStatus()
+                                                   : denied("may not call all actors with the prefix ");
     case AccessKind::kThrottle:
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the rate limiter ");
     case AccessKind::kPublish:
@@ -145,6 +163,7 @@ auth::v1::WhoAmIResponse DescribePrincipal(const Principal& principal, TlsMode m
   out.mutable_pool()->Add(permissions.pool.begin(), permissions.pool.end());
   out.mutable_host()->Add(permissions.host.begin(), permissions.host.end());
   out.mutable_manage()->Add(permissions.manage.begin(), permissions.manage.end());
+  out.mutable_inspect()->Add(permissions.inspect.begin(), permissions.inspect.end());
   out.set_monitor(permissions.monitor);
   out.set_admin(permissions.admin);
   if (!principal.user->keyspace.empty()) {
@@ -181,6 +200,11 @@ absl::Status AccessControl::Check(const Principal& principal, std::string_view o
   absl::Status status = CheckGrant(principal, access);
   if (!status.ok()) RecordDenial(principal, operation, status);
   return status;
+}
+
+std::shared_ptr<const AuthUser> AccessControl::UserOf(const RemotePeer& peer, std::string_view token) {
+  Principal principal = UnidentifiedCaller(peer);
+  return Authenticate(peer, token, principal).ok() ? principal.user : Nobody();
 }
 
 absl::Status AccessControl::Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal) {

@@ -51,10 +51,13 @@ enum class AccessKind {
   kRead,
   kWrite,
   kCall,
-  // These three are about all keys or actors with a prefix.
+  kInspect,
+  kCallOrInspect,  // for counts and outcomes; the service leaves out what only kInspect may see
+  // These four are about all keys or actors with a prefix.
   kList,
   kWritePrefix,
   kCallPrefix,
+  kCallOrInspectPrefix,
   kThrottle,  // the target is the actor of a rate limiter, which kCall keeps to administrators
   kLease,     // has no target
   kPublish,
@@ -91,6 +94,9 @@ class AccessControl {
   // Authenticates the caller, and applies the operation's rule. An open stream repeats this at least once a second.
   absl::StatusOr<Principal> Admit(const GuardedOperation& operation, const RemotePeer& peer, std::string_view token);
   absl::Status Check(const Principal& principal, std::string_view operation, const Access& access);
+  // The caller of an admitted call, for a service that shapes its answer. It has no permissions if its credentials are
+  // no longer valid. Nothing is audited.
+  std::shared_ptr<const AuthUser> UserOf(const RemotePeer& peer, std::string_view token);
   // Audits a call whose rule asks for more than denials. `request` is a summary.
   void RecordCall(const Principal& principal, const GuardedOperation& operation, std::string_view request,
                   const absl::Status& outcome);

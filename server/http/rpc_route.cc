@@ -12,6 +12,7 @@
 
 #include "kvstore/keyspace/limits.h"
 #include "server/api/query_message.h"
+#include "server/http/browser_rules.h"
 #include "server/http/request_options.h"
 #include "server/rpc/observed_call.h"
 
@@ -29,7 +30,7 @@ class JsonCall final : public RpcCall {
   JsonCall(const RpcMethod& method, const HttpRequest& request, HttpServer::Respond respond)
       : timeout_(TimeoutOfRoute(method, request)),
         peer_(request.peer),
-        authorization_(request.Header("authorization")),
+        authorization_(TokenOf(request)),
         respond_(std::move(respond)) {}
 
   Duration timeout() const override { return timeout_; }
@@ -56,7 +57,7 @@ class JsonCall final : public RpcCall {
  private:
   const Duration timeout_;
   const RemotePeer peer_;
-  const std::string authorization_;
+  const std::string authorization_;  // the bare token, since the console sends it in a cookie
   const HttpServer::Respond respond_;
 };
 

@@ -23,6 +23,7 @@ std::string PermissionFlags(const auth::v1::Permissions& permissions) {
   for (const std::string& prefix : permissions.read()) flags.push_back("--read=" + AsWord(prefix));
   for (const std::string& prefix : permissions.write()) flags.push_back("--write=" + AsWord(prefix));
   for (const std::string& prefix : permissions.call()) flags.push_back("--call=" + AsWord(prefix));
+  for (const std::string& prefix : permissions.inspect()) flags.push_back("--inspect=" + AsWord(prefix));
   for (const std::string& prefix : permissions.publish()) flags.push_back("--publish=" + AsWord(prefix));
   for (const std::string& prefix : permissions.subscribe()) flags.push_back("--subscribe=" + AsWord(prefix));
   for (const std::string& prefix : permissions.pool()) flags.push_back("--pool=" + AsWord(prefix));
@@ -95,6 +96,7 @@ std::string PermissionsJson(const auth::v1::Permissions& permissions) {
   AddJsonStrings(json, "read", permissions.read());
   AddJsonStrings(json, "write", permissions.write());
   AddJsonStrings(json, "call", permissions.call());
+  AddJsonStrings(json, "inspect", permissions.inspect());
   AddJsonStrings(json, "publish", permissions.publish());
   AddJsonStrings(json, "subscribe", permissions.subscribe());
   AddJsonStrings(json, "pool", permissions.pool());

@@ -112,6 +112,7 @@ ExitCode AuthUpdateRole(CommandCall call) {
   for (const std::string& prefix : call.invocation.ValuesOf("--read")) permissions.add_read(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--write")) permissions.add_write(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--call")) permissions.add_call(prefix);
+  for (const std::string& prefix : call.invocation.ValuesOf("--inspect")) permissions.add_inspect(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--publish")) permissions.add_publish(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--subscribe")) permissions.add_subscribe(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--pool")) permissions.add_pool(prefix);
@@ -250,8 +251,9 @@ absl::Status CheckAuthInvocation(Invocation& invocation) {
 }  // namespace
 
 Command DefineAuth() {
-  const std::vector<std::string_view> permissions = {"--read", "--write", "--call",   "--publish", "--subscribe",
-                                                     "--pool", "--host",  "--manage", "--monitor", "--admin"};
+  const std::vector<std::string_view> permissions = {"--read",    "--write",     "--call", "--inspect",
+                                                     "--publish", "--subscribe", "--pool", "--host",
+                                                     "--manage",  "--monitor",   "--admin"};
   const std::vector<Subcommand> subcommands = {
       {"whoami", AuthWhoAmI, "show the caller and its permissions"},
       {"role list", AuthListRoles, "list the roles"},
@@ -286,6 +288,7 @@ Command DefineAuth() {
           .flags = {{"--read", "PREFIX", "role: read and list the keys with this prefix", Argument::Kind::kValue},
                     {"--write", "PREFIX", "role: set and delete the keys with this prefix", Argument::Kind::kValue},
                     {"--call", "PREFIX", "role: call the actors whose names have this prefix"},
+                    {"--inspect", "PREFIX", "role: read the states, events and errors of the actors with this prefix"},
                     {"--publish", "PREFIX", "role: publish to the topics with this prefix"},
                     {"--subscribe", "PREFIX", "role: subscribe to and consume the topics with this prefix"},
                     {"--pool", "PREFIX", "role: use the worker pools and state pools with this prefix"},

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
@@ -12,9 +13,39 @@
 #include "actor/cell/rare_state.h"
 
 namespace troupe {
+namespace {
+
+struct LiveHosts {
+  Mutex mutex;
+  std::set<const CellHost*> all TROUPE_GUARDED_BY(mutex);
+};
+
+// Never destroyed, because a static system may end after it.
+LiveHosts& Hosts() {
+  static LiveHosts& hosts = *new LiveHosts;
+  return hosts;
+}
+
+}  // namespace
 
 CellHost::CellHost(ActorSystem& system, Executor& executor)
-    : system_(system), executor_(executor), random_(executor.Seed()) {}
+    : system_(system), executor_(executor), random_(executor.Seed()) {
+  LiveHosts& hosts = Hosts();
+  MutexLock lock(hosts.mutex);
+  hosts.all.insert(this);
+}
+
+CellHost::~CellHost() {
+  LiveHosts& hosts = Hosts();
+  MutexLock lock(hosts.mutex);
+  hosts.all.erase(this);
+}
+
+bool CellHost::Exists(const CellHost* host) {
+  LiveHosts& hosts = Hosts();
+  MutexLock lock(hosts.mutex);
+  return hosts.all.contains(host);
+}
 
 absl::Status CellHost::FindPlace(Dispatch& dispatch) {
   if (dispatch.where() == Dispatch::Where::kShared) return absl::OkStatus();

@@ -44,6 +44,10 @@ class CellHost {
   // `system` is only handed on, to the contexts of the actors.
   CellHost(ActorSystem& system, Executor& executor);
   CellHost(const CellHost&) = delete;
+  ~CellHost();
+
+  // Whether a host lives at this address. Takes a lock that the whole process shares.
+  static bool Exists(const CellHost* host);
 
   ActorSystem& system() { return system_; }
   Executor& executor() { return executor_; }

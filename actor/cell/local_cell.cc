@@ -59,7 +59,11 @@ LocalCell::LocalCell(CellHost& host, ActorId id, LocalCell* parent, const SpawnO
 LocalCell::~LocalCell() = default;
 
 // The executor of the actor's turns would not do: it may end with the actor, and an answer may be awaited for longer.
-Executor& LocalCell::executor() { return host_.executor(); }
+Executor& LocalCell::executor() {
+  CHECK(alive() || CellHost::Exists(&host_))
+      << "actor#" << id_.value << " was asked after its ActorSystem was destroyed";
+  return host_.executor();
+}
 
 Executor& LocalCell::turn_executor() const { return placed_ ? *options().dispatch.place() : host_.executor(); }
 

@@ -37,6 +37,9 @@ void LocalCell::FailHandler(std::unique_ptr<Envelope> envelope, absl::Status fai
 }
 
 void LocalCell::Bury(DeadLetterReason reason, Envelope& envelope) {
+  // An address may outlive its system, and then nobody counts dead letters.
+  if (!alive() && !CellHost::Exists(&host_))
+    return envelope.Fail(DeadLetterStatus(reason, "an actor of an ended system"));
   envelope.Fail(DeadLetterStatus(reason, label()));
   CountDeadLetter(reason, envelope);
 }

@@ -14,7 +14,24 @@ namespace {
   platform::CallInForkedChild([] { fork_depth.fetch_add(1, std::memory_order_relaxed); });
 }
 
+constinit thread_local bool exits = false;
+
 }  // namespace
+
+void WatchForExit() {
+  // exit() destroys the caller's thread-local objects before any static one.
+  struct Watcher {
+    ~Watcher() { exits = true; }
+  };
+  static thread_local const Watcher watcher;
+}
+
+bool ExitsOnExecutorThread() { return exits; }
+
+void JoinUnlessExiting(std::thread& thread) {
+  if (!thread.joinable()) return;
+  exits&& thread.get_id() == std::this_thread::get_id() ? thread.detach() : thread.join();
+}
 
 absl::Status ForkedError(const char* what) {
   return absl::FailedPreconditionError(absl::StrCat(

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "actor/executor/affinity.h"
+#include "actor/executor/home_process.h"
 #include "actor/executor/turn.h"
 #include "actor/platform/platform.h"
 
@@ -20,13 +21,12 @@ class PinnedThreads::Thread final : public PlacedExecutor {
   void Begin(PinnedThreads& threads, std::string_view name) {
     const UnpinnedScope unpinned;
     thread_ = std::thread([this, &threads, name = std::string(name.substr(0, 15))] {
+      internal::WatchForExit();
       platform::SetThreadName(name);
       threads.Run(*this);
     });
   }
-  void Join() {
-    if (thread_.joinable()) thread_.join();
-  }
+  void Join() { internal::JoinUnlessExiting(thread_); }
 
   void Schedule(Runnable& runnable) override {
     runnable_ = &runnable;

@@ -86,18 +86,21 @@ ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options, const ThreadPlacem
   const UnpinnedScope unpinned;
   for (int i = 0; i < options_.blocking_threads; ++i) {
     threads_.emplace_back([this, cpus = placement.other_cpus] {
+      internal::WatchForExit();
       internal::RestrictThisThread(cpus);
       Serve(blocking_, options_.blocking_nice);
     });
   }
   for (int i = 0; i < options_.background_threads; ++i) {
     threads_.emplace_back([this, cpus = placement.other_cpus] {
+      internal::WatchForExit();
       internal::RestrictThisThread(cpus);
       platform::SetThreadName("background");
       Serve(background_, options_.background_nice);
     });
   }
   threads_.emplace_back([this, cpus = placement.other_cpus] {
+    internal::WatchForExit();
     internal::RestrictThisThread(cpus);
     internal::ForbidWaiting();
     timers_.Run([this] { return Now(); });
@@ -198,7 +201,7 @@ void ThreadExecutor::Stop() {
   // Stopped before the join: a thread may wait for an answer that a deadline brings when the timers end.
   timers_.Stop();
   pinned_.Join();
-  for (std::thread& thread : threads_) thread.join();
+  for (std::thread& thread : threads_) internal::JoinUnlessExiting(thread);
   threads_.clear();
 }
 

@@ -8,6 +8,7 @@
 
 #include "actor/base/block_allocator.h"
 #include "actor/executor/affinity.h"
+#include "actor/executor/home_process.h"
 #include "actor/executor/outside_batch.h"
 #include "actor/executor/turn.h"
 #include "actor/platform/platform.h"
@@ -35,6 +36,7 @@ Workers::Workers(const Executor& executor, int workers, int messages_per_turn, s
   for (size_t i = 0; i < workers_.size(); ++i) {
     workers_[i]->thread = std::thread([this, i, &executor, name = std::string(name.substr(0, 15)),
                                        placement = placements[i], other_cpus = affinity.other_cpus] {
+      internal::WatchForExit();
       internal::RestrictThisThread(other_cpus);
       internal::PinThisThread(placement.cpus);
       if (placement.numa_node.has_value()) internal::UseBlocksOfNumaNode(*placement.numa_node);
@@ -120,9 +122,7 @@ Runnable* Workers::AfterAllWork(Worker& self) {
 
 void Workers::Stop() {
   work_.Stop();
-  for (auto& worker : workers_) {
-    if (worker->thread.joinable()) worker->thread.join();
-  }
+  for (auto& worker : workers_) internal::JoinUnlessExiting(worker->thread);
 }
 
 }  // namespace troupe

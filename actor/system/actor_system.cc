@@ -23,6 +23,15 @@ void ActorSystem::WatchForStalls() {
 
 ActorSystem::~ActorSystem() {
   if (home_.left()) return;
+  if (internal::ExitsOnExecutorThread()) {
+    // The handler that has called exit() never returns, so its actor cannot end. The other actors run until the process
+    // is gone, and need these objects.
+    static auto& never_destroyed = *new std::vector<std::shared_ptr<void>>;
+    never_destroyed.emplace_back(std::move(own_executor_));
+    never_destroyed.emplace_back(std::move(own_host_));
+    never_destroyed.emplace_back(std::move(types_));
+    return;
+  }
   if (own_executor_ != nullptr) {
     absl::Status status = Shutdown(absl::Seconds(10));
     if (!status.ok()) LOG(WARNING) << status.message();

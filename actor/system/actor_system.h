@@ -53,7 +53,9 @@ struct ActorSystemStats {
 //   Threads:  any thread may call any function, except that no actor may call Shutdown.
 //   Limits:   a name has 1 to 255 bytes.
 //   Lifetime: an executor serves one system, which stops it in its destructor. An executor that the caller provides
-//             must outlive the system. Addresses may outlive both, but may then only be destroyed.
+//             must outlive the system. Addresses may outlive both, but may then only be destroyed: an ask
+//             through one ends the process with a message.
+//   Exit:     if a handler calls exit(), the destructor of a static system stops no actor.
 //   Forks:    the child of a fork has none of the threads. Its asks fail at once, and its destructor stops no actor.
 class ActorSystem {
  public:
@@ -207,9 +209,9 @@ class ActorSystem {
   internal::CallbackGuard stall_guard_{"the hook for stalls"};
   LogLimit stall_log_;
   std::atomic<uint64_t> stalls_{0};
-  const internal::HomePtr<CellHost> own_host_ = std::make_unique<CellHost>(*this, executor_);
+  internal::HomePtr<CellHost> own_host_ = std::make_unique<CellHost>(*this, executor_);
   CellHost& host_ = *own_host_;
-  const internal::HomePtr<internal::LocalTypes> types_ = std::make_unique<internal::LocalTypes>(host_);
+  internal::HomePtr<internal::LocalTypes> types_ = std::make_unique<internal::LocalTypes>(host_);
 };
 
 // A cell that keeps the arguments from which its actor is constructed.

@@ -1,6 +1,11 @@
 // Messages, asks, names and queues, as users of the core see them.
 #include "actor/actor.h"
 
+#include <cstdlib>
+#include <string>
+
+#include "absl/time/clock.h"
+#include "actor/executor/thread_executor.h"
 #include "actor/testing/test_actors.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -205,6 +210,55 @@ TEST(AskDeathTest, WaitingInATurnIsABrokenPromise) {
         test.Settle();
       },
       "Context::Then");
+}
+
+TEST(AskDeathTest, AnAskAfterTheEndOfTheSystemSaysWhatIsWrong) {
+  class Named : public Actor<Named> {
+   public:
+    explicit Named(const std::string&) {}
+    std::string Handle(const Greet&, Context&) { return ""; }
+  };
+  Address<Greeter> spawned;
+  Address<Named> on_demand;
+  {
+    TestSystem test;
+    spawned = test.system.Spawn<Greeter>();
+    ASSERT_TRUE(test.system.RegisterType<Named>("named").ok());
+    on_demand = *test.system.ActorFor<Named>("named:1");
+  }
+  EXPECT_FALSE(spawned.Tell(Greet{}));
+  EXPECT_FALSE(on_demand.alive());
+  EXPECT_DEATH((void)spawned.Ask(Greet{}), "after its ActorSystem was destroyed");
+  EXPECT_DEATH((void)on_demand.Ask(Greet{}), "after its ActorSystem was destroyed");
+}
+
+struct Exit {};
+class Exiter : public Actor<Exiter> {
+ public:
+  void Handle(Exit, Context&) { std::exit(3); }
+};
+
+void ExitInHandler(ActorSystem& system, Dispatch dispatch) {
+  (void)system.Spawn<Exiter>(SpawnOptions{.dispatch = std::move(dispatch)}).Ask(Exit{}, absl::Minutes(1)).Wait();
+  // An executor that stops ends the ask, and this thread must not end the process as well.
+  absl::SleepFor(absl::Minutes(1));
+}
+ActorSystem& StaticSystem() {
+  static ActorSystem system;
+  return system;
+}
+ActorSystem& StaticSystemWithStaticExecutor() {
+  static ThreadExecutor executor(ThreadExecutorOptions{});
+  static ActorSystem system(executor);
+  return system;
+}
+
+TEST(ExitDeathTest, AHandlerCanEndAProcessWhoseSystemIsStatic) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  for (const Dispatch& dispatch : {Dispatch(), Dispatch::Pinned("exiter")}) {
+    EXPECT_EXIT(ExitInHandler(StaticSystem(), dispatch), ::testing::ExitedWithCode(3), "");
+    EXPECT_EXIT(ExitInHandler(StaticSystemWithStaticExecutor(), dispatch), ::testing::ExitedWithCode(3), "");
+  }
 }
 
 struct Quit {

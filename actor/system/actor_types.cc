@@ -1,5 +1,7 @@
 #include "actor/system/actor_types.h"
 
+#include <glog/logging.h>
+
 #include <cstdint>
 #include <unordered_map>
 #include <utility>
@@ -23,6 +25,8 @@ struct LocalType {
 
   CellHost& host;
   const LocalTypeSpec spec;
+  // Tells the addresses of the type, which may outlive the system, whether this object still exists.
+  const std::shared_ptr<void> lifetime = std::make_shared<char>();
   // No code of the user runs under this lock.
   Mutex mutex;
   std::unordered_map<std::string, ActiveActor> active TROUPE_GUARDED_BY(mutex);
@@ -129,7 +133,8 @@ class OnDemandCell final : public LocalCell {
 // What an address of TYPE:ID refers to, whether or not the actor is active.
 class OnDemandRef final : public Cell {
  public:
-  OnDemandRef(LocalType& type, std::string_view name) : type_(type), name_(name), id_(type.host.NewId()) {}
+  OnDemandRef(LocalType& type, std::string_view name)
+      : type_(type), type_lifetime_(type.lifetime), name_(name), id_(type.host.NewId()) {}
 
   bool Deliver(std::unique_ptr<Envelope> envelope) override {
     const std::shared_ptr<LocalCell> refuser = Enqueue(envelope);
@@ -155,9 +160,12 @@ class OnDemandRef final : public Cell {
   void NotifyTerminated(ActorId, absl::Status) override {}
 
   ActorId id() const override { return id_; }
-  bool alive() const override { return !type_.host.stopping(); }
+  bool alive() const override { return !type_lifetime_.expired() && !type_.host.stopping(); }
   std::string label() const override { return name_; }
-  Executor& executor() override { return type_.host.executor(); }
+  Executor& executor() override {
+    CHECK(!type_lifetime_.expired()) << name_ << " was sent a message after its ActorSystem was destroyed";
+    return type_.host.executor();
+  }
 
  private:
   // Returns null if it took the envelope. Otherwise the returned cell is full, or the system is shutting down. The
@@ -174,12 +182,14 @@ class OnDemandRef final : public Cell {
   }
 
   std::shared_ptr<LocalCell> Find() const {
+    if (type_lifetime_.expired()) return nullptr;
     MutexLock lock(type_.mutex);
     const auto found = type_.active.find(name_);
     return found == type_.active.end() ? nullptr : found->second.cell;
   }
 
   LocalType& type_;
+  const std::weak_ptr<void> type_lifetime_;
   const std::string name_;
   const ActorId id_;
 };

@@ -29,7 +29,7 @@ class Txn {
 
     std::string key;
     Relation relation = Relation::kEqual;
-    std::variant<uint64_t, std::string> target;  // a version or a value
+    std::variant<uint64_t, std::string, int64_t> target;  // a version, a value or a number
   };
 
   // The left side of a comparison.
@@ -76,6 +76,9 @@ class Txn {
   static Operand<uint64_t> Version(std::string key) { return {std::move(key)}; }
   // Values compare as bytes. For a missing key, no comparison holds.
   static Operand<std::string> Value(std::string key) { return {std::move(key)}; }
+  // The value as an integer, as Increment reads it: a missing key counts as 0, and any other value fails the
+  // transaction with kFailedPrecondition.
+  static Operand<int64_t> Number(std::string key) { return {std::move(key)}; }
   // Holds if the key exists.
   static Compare Exists(std::string key) { return Version(std::move(key)) != 0; }
   // Holds if the key does not exist.

@@ -22,6 +22,8 @@ inline constexpr uint32_t kSplitVersion = 14;
 
 // Release 0.8. A shard stores the fingerprint of each write with its answer.
 inline constexpr uint32_t kFingerprintVersion = 16;
+// A transaction can compare a value as an integer.
+inline constexpr uint32_t kNumberComparisonVersion = 16;
 // The cluster map says whether a restore is unfinished, and which cluster a finished one has replaced.
 inline constexpr uint32_t kRestoreGuardVersion = 16;
 // The cluster map has a floor for the numbers of topics and state pools, and a topic stores the gaps in its numbers.

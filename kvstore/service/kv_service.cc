@@ -11,6 +11,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/tracing/tracer.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
 #include "kvstore/service/batch_admission.h"
@@ -120,6 +121,11 @@ void RunTransaction(Router& router, TxnWriter& writer, const kv::v1::TxnRequest&
                     Done<kv::v1::TxnResponse> done) {
   absl::StatusOr<WriteKeys> transaction = TransactionOf(request);
   if (!transaction.ok()) return done(transaction.status());
+  if (std::ranges::any_of(request.compare(), &kv::v1::TxnRequest::Compare::has_number)) {
+    // A replica of the previous release would compare the values as bytes.
+    absl::Status possible = RequireVersion(router.map().version, kNumberComparisonVersion, "comparing numbers");
+    if (!possible.ok()) return done(possible);
+  }
   auto finish = [&router, key = transaction->writes.front().key, one_tag = HasOneTag(*transaction),
                  steps = SummarizeSteps(*transaction),
                  done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {

@@ -45,6 +45,7 @@ uint64_t HashWrite(uint64_t hash, const WriteKey& write) {
   hash = HashNumbers(hash, value.has_value(), condition.kind, condition.version, add.has_value(), add.value_or(0),
                      return_previous, ttl_ms, keeps_value, restored_version, initial_ttl_ms, kind, lease, stamped,
                      step.role, step.action, step.relation, hashed_bytes);
+  if (step.as_numbers) hash = HashNumbers(hash, step.as_numbers);
   hash = HashBytes(hash, key);
   hash = HashBytes(hash, condition.value);
   return value.has_value() ? HashBytes(hash, *value) : hash;

@@ -35,10 +35,15 @@ absl::StatusOr<TxnStep::Relation> RelationOf(TxnRequest::Compare::Relation relat
 
 absl::StatusOr<WriteKey> StepOf(const TxnRequest::Compare& compare) {
   if (compare.target_case() == TxnRequest::Compare::TARGET_NOT_SET) {
-    return absl::InvalidArgumentError("a comparison needs a version or a value; a missing key has version 0");
+    return absl::InvalidArgumentError("a comparison needs a version, a value or a number; a missing key has version 0");
   }
   const absl::StatusOr<TxnStep::Relation> relation = RelationOf(compare.relation());
   if (!relation.ok()) return relation.status();
+  if (compare.has_number()) {
+    return WriteKey{.key = compare.key(),
+                    .condition = Condition::IfValue(absl::StrCat(compare.number())),
+                    .step = {.relation = *relation, .as_numbers = true}};
+  }
   return WriteKey{
       .key = compare.key(),
       .condition = compare.has_value() ? Condition::IfValue(compare.value()) : Condition::IfVersion(compare.version()),

@@ -56,6 +56,9 @@ absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& le
     case TxnRefusal::kCannotAdd:
       return absl::FailedPreconditionError(
           "the transaction increments a value that is not an integer, or the sum exceeds 64 bits; nothing was done");
+    case TxnRefusal::kNotANumber:
+      return absl::FailedPreconditionError(
+          "the transaction compares a number with a value that is not an integer of 64 bits; nothing was done");
     case TxnRefusal::kGuardOutdated:  // CommitWithCurrentGuards has sent the request again
       break;
   }

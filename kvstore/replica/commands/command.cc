@@ -61,6 +61,7 @@ void Set(const WriteKey& write, ShardWriteKey& out) {
   out.set_role(static_cast<uint32_t>(write.step.role));
   out.set_action(static_cast<uint32_t>(write.step.action));
   out.set_relation(static_cast<uint32_t>(write.step.relation));
+  out.set_as_numbers(write.step.as_numbers);
   out.set_hashed_bytes(write.hashed_bytes);
   switch (write.condition.kind) {
     case Condition::Kind::kNone:
@@ -91,7 +92,7 @@ WriteKey Get(ShardWriteKey& from) {
                  .lease = from.lease(),
                  .stamped = from.stamped(),
                  .step = {static_cast<TxnStep::Role>(from.role()), static_cast<TxnStep::Action>(from.action()),
-                          static_cast<TxnStep::Relation>(from.relation())},
+                          static_cast<TxnStep::Relation>(from.relation()), from.as_numbers()},
                  .hashed_bytes = from.hashed_bytes()};
   if (from.has_value()) write.value = std::move(*from.mutable_value());
   if (from.has_add()) write.add = from.add();
@@ -112,6 +113,7 @@ WriteKey Get(ShardWriteKey& from) {
 }
 
 char FormatOf(const WriteKey& write) {
+  if (write.step.as_numbers) return replica::kFingerprintFormat;
   if (write.hashed_bytes != 0) return replica::kSplitFormat;
   if (write.kind == SystemKind::kEtcd) return replica::kProgressFormat;
   if (write.kind >= SystemKind::kTxn) return replica::kTransactionsFormat;
@@ -123,11 +125,13 @@ char FormatOf(const WriteKey& write) {
 }
 
 char FormatOfPart(const WriteKeys& request) {
+  if (request.part->verdict.refusal == TxnRefusal::kNotANumber) return replica::kFingerprintFormat;
   if (request.part->verdict.refusal == TxnRefusal::kGuardOutdated) return replica::kDiskSpaceFormat;
   return request.HasAge() ? replica::kProgressFormat : replica::kTransactionsFormat;
 }
 
 void ClearNewerThan(char format, WriteKey& write) {
+  if (format < replica::kFingerprintFormat) write.step.as_numbers = false;
   if (format < replica::kSplitFormat) write.hashed_bytes = 0;
   if (format < replica::kScaleOutFormat) write.initial_ttl_ms = 0;
   if (format < replica::kSystemRowsFormat) write.kind = SystemKind::kNone;
@@ -193,7 +197,7 @@ bool IsValidTxnPart(const internal::v1::ShardTxnPart& part) {
          part.phase() >= static_cast<uint32_t>(TxnPart::Phase::kLock) &&
          part.phase() <= static_cast<uint32_t>(TxnPart::Phase::kRelease) &&
          TxnAttempt::Parse(part.attempt()).has_value() &&
-         part.refusal() <= static_cast<uint32_t>(TxnRefusal::kGuardOutdated) && part.other_shards_size() < kBuckets &&
+         part.refusal() <= static_cast<uint32_t>(TxnRefusal::kNotANumber) && part.other_shards_size() < kBuckets &&
          std::ranges::all_of(part.other_shards(), [](uint32_t shard) { return shard < kShardIdLimit; });
 }
 

@@ -12,17 +12,9 @@
 namespace troupe {
 namespace {
 
-std::optional<int64_t> ParseNumber(const std::string& value) {
-  int64_t number = 0;
-  const char* const end = value.data() + value.size();
-  const auto [stop, error] = std::from_chars(value.data(), end, number);
-  return error == std::errc() && stop == end ? std::optional(number) : std::nullopt;
-}
-
 // The sum as text; none if the value is no whole number of 64 bits, or the sum would be none.
 std::optional<std::string> Sum(const PartialRecord* record, int64_t add) {
-  std::optional<int64_t> number = 0;
-  if (record != nullptr) number = record->omitted_bytes > 0 ? record->number : ParseNumber(record->value);
+  const std::optional<int64_t> number = IntegerOf(record);
   int64_t sum = 0;
   if (!number.has_value() || __builtin_add_overflow(*number, add, &sum)) return std::nullopt;
   return std::to_string(sum);
@@ -62,6 +54,18 @@ bool ConditionHolds(const WriteKey& write, const PartialRecord* record) {
 
 }  // namespace
 
+std::optional<int64_t> ParseInteger(const std::string& value) {
+  int64_t number = 0;
+  const char* const end = value.data() + value.size();
+  const auto [stop, error] = std::from_chars(value.data(), end, number);
+  return error == std::errc() && stop == end ? std::optional(number) : std::nullopt;
+}
+
+std::optional<int64_t> IntegerOf(const PartialRecord* record) {
+  if (record == nullptr) return 0;
+  return record->omitted_bytes > 0 ? record->number : ParseInteger(record->value);
+}
+
 void HashComparedValues(WriteKeys& batch) {
   for (WriteKey& write : batch.writes) {
     std::string& compared = write.condition.value;
@@ -75,7 +79,7 @@ PartialRecord TruncateRecord(Record record, size_t max_value_bytes) {
   if (record.value.size() <= max_value_bytes) return {std::move(record)};
   return {{record.value.substr(0, max_value_bytes), record.version, record.expires},
           record.value.size() - max_value_bytes,
-          ParseNumber(record.value)};
+          ParseInteger(record.value)};
 }
 
 WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyRecords& records, uint64_t& revision,

@@ -22,6 +22,11 @@ struct PartialRecord : Record {
 };
 PartialRecord TruncateRecord(Record record, size_t max_value_bytes);
 
+// The integer of 64 bits that the text denotes, if it is one.
+std::optional<int64_t> ParseInteger(const std::string& value);
+// The same for a key's value. A missing key, which is null, counts as 0.
+std::optional<int64_t> IntegerOf(const PartialRecord* record);
+
 // Keys with their records; none for a key that does not exist. batch_input.h says how much of a value must be there.
 using KeyRecords = std::map<RowKey, std::optional<PartialRecord>>;
 

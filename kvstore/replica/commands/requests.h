@@ -47,6 +47,7 @@ enum class TxnRefusal : uint8_t {
   // A guard has failed, perhaps only because a cleanup has deleted its row (inheritance_cleanup.h). The request ID is
   // not used up, so the request can be sent again with new guards.
   kGuardOutdated,
+  kNotANumber,  // a value that is compared as a number is none
 };
 
 // What became of a request that met the locks of transactions across shards. Any but kDone means that no step ran.
@@ -140,6 +141,8 @@ struct TxnStep {
   Role role = Role::kAlways;
   Action action = Action::kWrite;
   Relation relation = Relation::kEqual;
+  // The key's value and that of the condition compare as decimal integers. A missing key counts as 0.
+  bool as_numbers = false;
 
   bool only_reads() const { return role == Role::kGuard || role == Role::kCompare || action == Action::kRead; }
   bool operator==(const TxnStep&) const = default;

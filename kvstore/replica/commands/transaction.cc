@@ -49,11 +49,14 @@ class OpenTransaction {
   }
 
   bool Holds(const WriteKey& test) const {
-    const Record* const record = Live({test.key, test.kind});
+    const PartialRecord* const record = Live({test.key, test.kind});
     switch (test.condition.kind) {
       case Condition::Kind::kVersion:
         return Satisfies((record == nullptr ? 0 : record->version) <=> test.condition.version, test.step.relation);
       case Condition::Kind::kValue:
+        if (test.step.as_numbers) {
+          return Satisfies(IntegerOf(record) <=> ParseInteger(test.condition.value), test.step.relation);
+        }
         return record != nullptr && Satisfies(record->value <=> test.condition.value, test.step.relation);
       case Condition::Kind::kAbsent:
         return record == nullptr;
@@ -63,6 +66,10 @@ class OpenTransaction {
         break;
     }
     return true;
+  }
+
+  bool CanTest(const WriteKey& test) const {
+    return !test.step.as_numbers || IntegerOf(Live({test.key, test.kind})).has_value();
   }
 
   // For a guard that does not hold. A cleanup can have deleted its row only if the version is from before that.
@@ -160,6 +167,10 @@ TxnRefusal RunSteps(OpenTransaction& txn, const std::vector<WriteKey>& steps, bo
     if (outcomes[i].condition_held) continue;
     if (steps[i].step.role == TxnStep::Role::kGuard) return txn.RefusalFor(steps[i]);
     branch = TxnStep::Role::kOnFailure;
+  }
+  // Either branch would act on an answer to a question that has none.
+  if (!std::ranges::all_of(steps, [&txn](const WriteKey& step) { return txn.CanTest(step); })) {
+    return TxnRefusal::kNotANumber;
   }
   for (size_t i = 0; i < steps.size(); ++i) {
     if (steps[i].step.role != branch && steps[i].step.role != TxnStep::Role::kAlways) continue;

@@ -80,6 +80,8 @@ absl::StatusOr<kv::v1::TxnRequest> TxnToWire(const Txn& txn) {
     wire.set_relation(RelationToWire(compare.relation));
     if (const auto* version = std::get_if<uint64_t>(&compare.target)) {
       wire.set_version(*version);
+    } else if (const auto* number = std::get_if<int64_t>(&compare.target)) {
+      wire.set_number(*number);
     } else {
       wire.set_value(std::get<std::string>(compare.target));
     }

@@ -509,7 +509,7 @@ class SetTtlResponse(_message.Message):
 class TxnRequest(_message.Message):
     __slots__ = ["compare", "failure", "request_id", "success"]
     class Compare(_message.Message):
-        __slots__ = ["key", "relation", "value", "version"]
+        __slots__ = ["key", "number", "relation", "value", "version"]
         class Relation(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
             __slots__ = []
         EQUAL: TxnRequest.Compare.Relation
@@ -517,14 +517,16 @@ class TxnRequest(_message.Message):
         KEY_FIELD_NUMBER: _ClassVar[int]
         LESS: TxnRequest.Compare.Relation
         NOT_EQUAL: TxnRequest.Compare.Relation
+        NUMBER_FIELD_NUMBER: _ClassVar[int]
         RELATION_FIELD_NUMBER: _ClassVar[int]
         VALUE_FIELD_NUMBER: _ClassVar[int]
         VERSION_FIELD_NUMBER: _ClassVar[int]
         key: bytes
+        number: int
         relation: TxnRequest.Compare.Relation
         value: bytes
         version: int
-        def __init__(self, key: _Optional[bytes] = ..., relation: _Optional[_Union[TxnRequest.Compare.Relation, str]] = ..., version: _Optional[int] = ..., value: _Optional[bytes] = ...) -> None: ...
+        def __init__(self, key: _Optional[bytes] = ..., relation: _Optional[_Union[TxnRequest.Compare.Relation, str]] = ..., version: _Optional[int] = ..., value: _Optional[bytes] = ..., number: _Optional[int] = ...) -> None: ...
     class Delete(_message.Message):
         __slots__ = ["key", "prefix"]
         KEY_FIELD_NUMBER: _ClassVar[int]

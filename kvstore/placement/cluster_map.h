@@ -127,7 +127,7 @@ struct ClusterMap {
   std::string origin = {};
   // Earlier clusters may have used the numbers up to this one, so topics and state pools continue above it. A restore
   // and a recovery raise it.
-  uint64 number_floor = 0;
+  uint64_t number_floor = 0;
 
   // 0 for the empty map.
   int shards() const { return groups.empty() ? 0 : static_cast<int>(groups.size()) - 1; }

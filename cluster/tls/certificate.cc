@@ -5,6 +5,7 @@
 #include <openssl/x509v3.h>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "support/openssl.h"
 
@@ -70,6 +71,21 @@ absl::Time NotAfter(const x509_st* certificate) { return TimeOf(X509_get0_notAft
 bool HasExtendedUsage(x509_st* certificate, unsigned usage) {
   return (X509_get_extension_flags(certificate) & EXFLAG_XKUSAGE) != 0 &&
          (X509_get_extended_key_usage(certificate) & usage) != 0;
+}
+
+// Without the extension in question, OpenSSL's getters return all usages.
+bool AllowsExtendedUsage(x509_st* certificate, unsigned usage) {
+  return (X509_get_extended_key_usage(certificate) & (usage | XKU_ANYEKU)) != 0;
+}
+
+std::string WhyUnfitForRole(x509_st* certificate, unsigned role, bool is_issuer) {
+  const char* name = role == XKU_SSL_CLIENT ? "clientAuth" : "serverAuth";
+  if ((X509_get_extended_key_usage(certificate) & role) == 0)
+    return absl::StrCat("lacks the extended key usage ", name);
+  if ((X509_get_key_usage(certificate) & (is_issuer ? KU_KEY_CERT_SIGN : KU_DIGITAL_SIGNATURE)) == 0) {
+    return absl::StrCat("lacks the key usage ", is_issuer ? "keyCertSign" : "digitalSignature");
+  }
+  return absl::StrCat("has a type or a trust setting that rules out ", name);
 }
 
 std::string PrintableName(const CertificateIdentity& identity) {

@@ -93,14 +93,14 @@ std::unique_ptr<TlsStream> TlsContext::Accept(int fd, Protocol protocol) const {
                       : protocol == Protocol::kHttp1 ? "\x08http/1.1"
                                                      : "\x08http/1.1\x02h2";
   SSL_set_app_data(ssl, const_cast<char*>(names));
-  return std::make_unique<TlsStream>(fd, ssl);
+  return std::make_unique<TlsStream>(fd, ssl, *this);
 }
 
 std::unique_ptr<TlsStream> TlsContext::Connect(int fd) const {
   CHECK(!options_.is_for_client_port()) << "a client port's certificate never makes a peer";
   SSL* ssl = NewSsl(*credentials());
   SSL_set_connect_state(ssl);
-  return std::make_unique<TlsStream>(fd, ssl);
+  return std::make_unique<TlsStream>(fd, ssl, *this);
 }
 
 void TlsContext::ReportFailedHandshake(const std::string& address, const absl::Status& cause) {

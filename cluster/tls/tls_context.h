@@ -5,6 +5,7 @@
 #ifndef TROUPE_CLUSTER_TLS_TLS_CONTEXT_H_
 #define TROUPE_CLUSTER_TLS_TLS_CONTEXT_H_
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -22,7 +23,7 @@ class TlsStream;
 struct NodeTlsFiles;
 
 struct TlsOptions {
-  // Paths of PEM files. Intermediates follow the certificate in its file.
+  // Paths of PEM files. Intermediates follow the certificate in its file. `ca` may also hold revocation lists.
   std::string certificate, key, ca;
   // The certificate must be for this node.
   std::string node_name = {};
@@ -51,7 +52,7 @@ struct TlsState {
 };
 
 // Thread-safe.
-class TlsContext {
+class TlsContext : public std::enable_shared_from_this<TlsContext> {
  public:
   // What a server selects by ALPN. kHttp1OrHttp2 prefers HTTP/1.1, which gRPC clients do not offer.
   enum class Protocol { kHttp2, kHttp1, kHttp1OrHttp2 };
@@ -60,12 +61,14 @@ class TlsContext {
   static absl::StatusOr<std::shared_ptr<TlsContext>> Load(TlsOptions options);
 
   // Reads the files again. If they have changed and are valid together, new connections use them. Open connections go
-  // on. It may block on the disk.
+  // on, unless the other side's certificate is now revoked. It may block on the disk.
   void Reload();
 
   TlsMode mode() const { return options_.mode; }
   const TlsOptions& options() const { return options_; }
   TlsState state() const;
+  // How often the credentials have been replaced. It takes no lock.
+  uint64_t reloads() const { return reloads_; }
   // The set in use. It does not change; a reload replaces it.
   std::shared_ptr<const TlsCredentials> credentials() const;
 
@@ -90,7 +93,7 @@ class TlsContext {
   mutable Mutex mutex_;
   std::shared_ptr<const TlsCredentials> credentials_ TROUPE_GUARDED_BY(mutex_);
   absl::Status reload_error_ TROUPE_GUARDED_BY(mutex_);
-  uint64_t reloads_ TROUPE_GUARDED_BY(mutex_) = 0;
+  std::atomic<uint64_t> reloads_{0};
   uint64_t failed_handshakes_ TROUPE_GUARDED_BY(mutex_) = 0;
   LogLimit failure_log_;
   absl::Time failure_log_since_ TROUPE_GUARDED_BY(mutex_) = absl::InfinitePast();

@@ -23,6 +23,7 @@ namespace troupe {
 namespace {
 
 using Certificates = OpenSslPtr<STACK_OF(X509)>;
+using RevocationLists = std::vector<std::shared_ptr<X509_CRL>>;
 
 constexpr size_t kMaxFileBytes = 1 << 20;
 // Browsers offer only client certificates of the CAs that a server names. A long list would bloat every handshake.
@@ -81,6 +82,19 @@ absl::StatusOr<Certificates> ParseCertificates(const PemFile& file, const std::s
   return certificates;
 }
 
+absl::StatusOr<RevocationLists> ParseRevocationLists(const PemFile& file, const std::string& text) {
+  const OpenSslPtr<BIO> reader = ReadingBio(text);
+  RevocationLists lists;
+  ERR_clear_error();
+  while (X509_CRL* list = PEM_read_bio_X509_CRL(reader.get(), nullptr, NoPassword, nullptr)) {
+    // The first look-up would sort the entries, while other threads read them.
+    sk_X509_REVOKED_sort(X509_CRL_get_REVOKED(list));
+    lists.emplace_back(list, X509_CRL_free);
+  }
+  if (ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE) return lists;
+  return file.Error("has a damaged revocation list", "append the list again, as `openssl crl` prints it");
+}
+
 absl::StatusOr<OpenSslPtr<EVP_PKEY>> ParseKey(const PemFile& file, const std::string& pem) {
   bool encrypted = false;
   OpenSslPtr<EVP_PKEY> key(PEM_read_bio_PrivateKey(ReadingBio(pem).get(), nullptr, NoPassword, &encrypted));
@@ -113,10 +127,10 @@ absl::Status CheckUsages(const PemFile& file, X509* certificate) {
   return absl::OkStatus();
 }
 
-absl::Status VerifyError(X509_STORE_CTX* verifier, const TlsOptions& options) {
+absl::Status VerifyError(X509_STORE_CTX* verifier, unsigned role, const TlsOptions& options) {
   const PemFile file = CertificateFile(options);
   const int error = X509_STORE_CTX_get_error(verifier);
-  const X509* culprit = X509_STORE_CTX_get_current_cert(verifier);
+  X509* culprit = X509_STORE_CTX_get_current_cert(verifier);
   const bool own = X509_STORE_CTX_get_error_depth(verifier) == 0;
   const char* which = own ? "" : "depends on a CA certificate that ";
   switch (error) {
@@ -126,6 +140,8 @@ absl::Status VerifyError(X509_STORE_CTX* verifier, const TlsOptions& options) {
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return file.Error(absl::StrCat(which, "is not valid before ", DateOf(NotBefore(culprit))),
                         "check the clocks of this machine and of the issuer");
+    case X509_V_ERR_INVALID_PURPOSE:
+      return file.Error(absl::StrCat(which, WhyUnfitForRole(culprit, role, /*is_issuer=*/!own)), kReissue);
     default:
       return file.Error(
           absl::StrCat("cannot be verified with --tls-ca ", options.ca, ": ", X509_verify_cert_error_string(error)),
@@ -140,7 +156,8 @@ absl::StatusOr<Certificates> VerifyChain(X509_STORE* roots, const Certificates& 
     const OpenSslPtr<X509_STORE_CTX> verifier(X509_STORE_CTX_new());
     CHECK_EQ(X509_STORE_CTX_init(verifier.get(), roots, sk_X509_value(presented.get(), 0), presented.get()), 1);
     X509_STORE_CTX_set_purpose(verifier.get(), purpose);
-    if (X509_verify_cert(verifier.get()) != 1) return VerifyError(verifier.get(), options);
+    const unsigned role = purpose == X509_PURPOSE_SSL_SERVER ? XKU_SSL_SERVER : XKU_SSL_CLIENT;
+    if (X509_verify_cert(verifier.get()) != 1) return VerifyError(verifier.get(), role, options);
     chain.reset(X509_STORE_CTX_get1_chain(verifier.get()));
   }
   return chain;
@@ -176,6 +193,14 @@ OpenSslPtr<SSL_CTX> NewSslContext(const Certificates& cas) {
     if (sk_X509_num(cas.get()) <= kMaxNamedCas) SSL_CTX_add_client_CA(context, ca);
   }
   return owner;
+}
+
+void VerifyClientsAsEtcdDoes(SSL_CTX* context) {
+  // The port's CA may be an intermediate one. Trusting its root instead would admit more clients.
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+  // OpenSSL would demand the key usage digitalSignature, which the certificates from Kubernetes' manual lack.
+  // TlsStream still checks the extended key usage.
+  SSL_CTX_set_purpose(context, X509_PURPOSE_ANY);
 }
 
 // Presents the first `links` certificates of the chain.
@@ -246,6 +271,8 @@ absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(Node
   const absl::StatusOr<Certificates> cas =
       HasCa(options) ? ParseCertificates(CaFile(options), files.ca) : Certificates(sk_X509_new_null());
   if (!cas.ok()) return cas.status();
+  absl::StatusOr<RevocationLists> lists = ParseRevocationLists(CaFile(options), files.ca);
+  if (!lists.ok()) return lists.status();
 
   X509* own = sk_X509_value(presented->get(), 0);
   if (X509_check_private_key(own, key->get()) != 1) {
@@ -255,12 +282,12 @@ absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(Node
   if (absl::Status usable = CheckKeyType(KeyFile(options), key->get()); !usable.ok()) return usable;
   OpenSslPtr<SSL_CTX> context = NewSslContext(*cas);
   auto credentials = std::make_shared<TlsCredentials>();
+  credentials->revocation_lists_ = *std::move(lists);
   Certificates chain;
   int sent_links = 0;
   if (options.is_for_client_port()) {
     if (absl::Status usable = CheckPortCertificate(file, own); !usable.ok()) return usable;
-    // As in etcd, the port's CA may be an intermediate one. Trusting its root instead would admit more clients.
-    if (options.own_ca) X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
+    if (options.own_ca) VerifyClientsAsEtcdDoes(context.get());
     chain = *std::move(presented);
     sent_links = sk_X509_num(chain.get());
     // A public issuer's chain may end in an expired cross-certificate that clients do not need, so only the first
@@ -271,6 +298,9 @@ absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(Node
     absl::StatusOr<Certificates> verified = CheckNodeCertificate(context.get(), *presented, options);
     if (!verified.ok()) return verified.status();
     chain = *std::move(verified);
+    if (credentials->RevokesAny(chain.get())) {
+      return file.Error(absl::StrCat("is revoked by a list in --tls-ca ", options.ca), kReissue);
+    }
     sent_links = sk_X509_num(chain.get()) - 1;  // the other side has the root
     credentials->certificate_ = std::ranges::min(ExpiriesOf(chain), {}, &Expiry::expires);
     credentials->ca_ = ExpiriesOf(chain).back();
@@ -281,6 +311,19 @@ absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(Node
   credentials->files_ = std::move(files);
   credentials->ssl_context_ = std::move(context);
   return std::shared_ptr<const TlsCredentials>(std::move(credentials));
+}
+
+// X509_V_FLAG_CRL_CHECK would refuse all certificates of a CA that has no list, or whose list is past its next update.
+// As in etcd, a list only ever refuses the certificates that it names. Its signature is not checked, since the file
+// that holds it is trusted anyway.
+bool TlsCredentials::RevokesAny(const stack_st_X509* chain) const {
+  for (const std::shared_ptr<X509_CRL>& list : revocation_lists_) {
+    for (int i = 0; i < sk_X509_num(chain); ++i) {
+      // The result is 2 for an entry that takes a certificate off a list.
+      if (X509_CRL_get0_by_cert(list.get(), nullptr, sk_X509_value(chain, i)) == 1) return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace troupe

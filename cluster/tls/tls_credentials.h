@@ -4,11 +4,14 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 
 struct ssl_ctx_st;
+struct stack_st_X509;
+struct X509_crl_st;
 
 namespace troupe {
 
@@ -40,10 +43,13 @@ class TlsCredentials {
   // and the last of its own CAs to expire, which is never if it has none.
   Expiry certificate() const { return certificate_; }
   Expiry ca() const { return ca_; }
+  // Whether a revocation list in the CA file names one of these certificates, which may be null for none.
+  bool RevokesAny(const stack_st_X509* chain) const;
 
  private:
   NodeTlsFiles files_;
   std::shared_ptr<ssl_ctx_st> ssl_context_;
+  std::vector<std::shared_ptr<X509_crl_st>> revocation_lists_;
   Expiry certificate_;
   Expiry ca_;
 };

@@ -39,8 +39,9 @@ std::string WhyCertificateIsRejected(long result) {
       return "its certificate has expired";
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return "its certificate is not valid yet; check both clocks";
-    case X509_V_ERR_INVALID_PURPOSE:
-      return "its certificate lacks the extended key usage for its role, serverAuth or clientAuth";
+    case X509_V_ERR_EE_KEY_TOO_SMALL:
+    case X509_V_ERR_CA_KEY_TOO_SMALL:
+      return "its certificate or an issuer has a key that is too short; RSA needs at least 2,048 bits";
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
@@ -71,6 +72,8 @@ absl::Status ProtocolError() {
       return absl::PermissionDeniedError("it does not trust the CA of this node's certificate");
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
       return absl::PermissionDeniedError("it says that this node's certificate has expired");
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
+      return absl::PermissionDeniedError("it says that this node's certificate is revoked");
     default:
       return absl::PermissionDeniedError(
           absl::StrCat(reason >= SSL_AD_REASON_OFFSET ? "it ended TLS with " : "TLS failed with ", OpenSslReason()));
@@ -130,9 +133,38 @@ struct TlsStream::Bio {
   }
 };
 
-TlsStream::TlsStream(int fd, ssl_st* ssl) : fd_(fd), ssl_(ssl) {
+// Adds to OpenSSL's checks of the other side's chain. It is called under the stream's mutex, for each certificate.
+struct TlsStream::Verifier {
+  static int Verify(int valid, X509_STORE_CTX* verifier) {
+    const auto* ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(verifier, SSL_get_ex_data_X509_STORE_CTX_idx()));
+    TlsStream& stream = *static_cast<TlsStream*>(BIO_get_data(SSL_get_rbio(ssl)));
+    stream.mutex_.AssertHeld();
+    X509* certificate = X509_STORE_CTX_get_current_cert(verifier);
+    const unsigned role = SSL_is_server(ssl) == 1 ? XKU_SSL_CLIENT : XKU_SSL_SERVER;
+    const bool is_issuer = X509_STORE_CTX_get_error_depth(verifier) > 0;
+    // A port with a CA of its own has OpenSSL check no purpose, so the extended key usage is checked here.
+    const bool wrong_purpose = valid == 1 ? !AllowsExtendedUsage(certificate, role)
+                                          : X509_STORE_CTX_get_error(verifier) == X509_V_ERR_INVALID_PURPOSE;
+    if (wrong_purpose) {
+      stream.error_.Update(absl::PermissionDeniedError(absl::StrCat(
+          is_issuer ? "an issuer of " : "", "its certificate ", WhyUnfitForRole(certificate, role, is_issuer))));
+      X509_STORE_CTX_set_error(verifier, X509_V_ERR_INVALID_PURPOSE);
+      return 0;
+    }
+    if (valid != 1 || is_issuer) return valid;
+    // The other side's own certificate comes last, so the whole chain is valid by now.
+    stream.revocation_.SetChain(X509_STORE_CTX_get0_chain(verifier));
+    stream.error_.Update(stream.revocation_.Check());
+    if (stream.error_.ok()) return 1;
+    X509_STORE_CTX_set_error(verifier, X509_V_ERR_CERT_REVOKED);
+    return 0;
+  }
+};
+
+TlsStream::TlsStream(int fd, ssl_st* ssl, const TlsContext& context) : fd_(fd), revocation_(context), ssl_(ssl) {
   BIO* bio = Bio::New(*this);
   SSL_set_bio(ssl_, bio, bio);
+  SSL_set_verify(ssl_, SSL_get_verify_mode(ssl_), Verifier::Verify);
 }
 
 TlsStream::~TlsStream() { SSL_free(ssl_); }
@@ -164,8 +196,9 @@ ssize_t TlsStream::Receive(char* buffer, size_t size) {
   const ssize_t got = ended_ ? 0 : recv(fd_, encrypted.data(), std::min(kMaxReadBytes, size - kPartialRecordBytes), 0);
   if (got < 0) return got;
   MutexLock lock(mutex_);
+  error_.Update(revocation_.Check());
   size_t total = 0;
-  if (got > 0) {
+  if (got > 0 && error_.ok()) {
     input_ = {encrypted.data(), static_cast<size_t>(got)};
     // Small records are the rule, and each call of OpenSSL costs more than their decryption.
     if (ERR_peek_error() != 0) ERR_clear_error();
@@ -227,6 +260,7 @@ void TlsStream::SendClose() {
 
 bool TlsStream::Encrypt(std::string_view bytes) {
   MutexLock lock(mutex_);
+  error_.Update(revocation_.Check());
   if (!error_.ok()) return false;
   // One buffer goes back and forth, and keeps its capacity.
   sending_.reserve(bytes.size() + bytes.size() / 256 + 256);

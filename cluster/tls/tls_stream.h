@@ -19,6 +19,7 @@
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
 #include "cluster/tls/remote_peer.h"
+#include "cluster/tls/revocation_check.h"
 
 struct ssl_st;
 
@@ -28,6 +29,7 @@ namespace troupe {
 inline constexpr char kTlsHandshakeByte = 0x16;
 
 // After the handshake, one thread may send while another receives. It neither owns the socket nor raises SIGPIPE.
+// Once the other side's certificate is revoked, sending and receiving fail with EPROTO.
 class TlsStream {
  public:
   enum class Progress { kDone, kNeedsRead, kNeedsWrite };
@@ -35,7 +37,7 @@ class TlsStream {
   static constexpr size_t kMinReceiveBytes = 32 << 10;
 
   // Takes over `ssl`. TlsContext creates streams.
-  TlsStream(int fd, ssl_st* ssl);
+  TlsStream(int fd, ssl_st* ssl, const TlsContext& context);
   ~TlsStream();
   TlsStream(const TlsStream&) = delete;
   TlsStream& operator=(const TlsStream&) = delete;
@@ -62,6 +64,7 @@ class TlsStream {
 
  private:
   struct Bio;
+  struct Verifier;
 
   // Adds the records for `bytes` to `sending_`.
   bool Encrypt(std::string_view bytes);
@@ -72,6 +75,7 @@ class TlsStream {
 
   const int fd_;
   std::optional<CertificateIdentity> certificate_;
+  RevocationCheck revocation_;
   bool ended_ = false;  // only the receiving thread uses this
 
   mutable Mutex mutex_;

@@ -18,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "actor/base/mutex.h"
+#include "cluster/tls/revocation_check.h"
 #include "cluster/transport/lane_connection.h"
 #include "proto/grpc_cause.h"
 #include "server/peer/grpc_links.h"
@@ -72,7 +73,7 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
   DialledConnection(const SocketAddress& address, const TlsContext* tls, Lane lane, grpc::CompletionQueue& queue,
                     EventLoop& loop)
       : loop_(loop),
-        tls_(tls != nullptr),
+        revocation_(tls == nullptr ? nullptr : std::make_unique<RevocationCheck>(*tls)),
         stub_(ChannelTo(address, tls)),
         stream_(stub_.PrepareCall(&context_, LinkMethodName(lane), &queue)) {}
 
@@ -93,6 +94,8 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
   void Add(LaneMessage::Kind kind, std::string_view bytes) override { batch_.Add(kind, bytes); }
 
   bool Flush() override {
+    // A server that sends nothing would otherwise go on receiving.
+    if (!CheckRevocation().ok()) context_.TryCancel();
     ReleasableMutexLock lock(mutex_);
     if (!batch_.bytes().empty() && !ending_) queued_.emplace_back(batch_.bytes().data(), batch_.bytes().size());
     batch_.Clear();
@@ -178,13 +181,16 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
 
   void OnRead(bool ok) {
     if (!ok) return stream_->Finish(&status_, &finish_);
-    if (const absl::Status status = ParseReceived(); !status.ok()) {
+    if (!answered_ && revocation_ != nullptr) WatchServer(context_, *revocation_);
+    absl::Status status = CheckRevocation();
+    if (status.ok()) status = ParseReceived();
+    if (!status.ok()) {
       ReportEnd(status);
       context_.TryCancel();
       return stream_->Finish(&status_, &finish_);
     }
     if (!messages_.empty() && !std::exchange(answered_, true)) {
-      peer_ = ServerOf(context_, tls_);
+      peer_ = ServerOf(context_, revocation_ != nullptr);
       // The handshake runs on the loop.
       paused_ = true;
       return loop_.Post([self = shared_from_this()] {
@@ -197,10 +203,13 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
   }
 
   void OnFinished(bool /*ok*/) {
-    ReportEnd(EndOf(status_, connected_));
+    const absl::Status revoked = CheckRevocation();
+    ReportEnd(revoked.ok() ? EndOf(status_, connected_) : revoked);
     MutexLock lock(mutex_);
     finished_ = writes_closed_ = true;
   }
+
+  absl::Status CheckRevocation() { return revocation_ == nullptr ? absl::OkStatus() : revocation_->Check(); }
 
   absl::Status ParseReceived() {
     grpc::Slice slice;
@@ -238,8 +247,8 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
   }
 
   EventLoop& loop_;
-  const bool tls_;
-  RemotePeer peer_;  // set before the first message is reported
+  const std::unique_ptr<RevocationCheck> revocation_;  // null without TLS
+  RemotePeer peer_;                                    // set before the first message is reported
   grpc::GenericStub stub_;
   grpc::ClientContext context_;
   const std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "cluster/tls/certificate.h"
+#include "cluster/tls/revocation_check.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/tls/tls_credentials.h"
 #include "cluster/transport/lane_dial.h"
@@ -96,6 +97,16 @@ RemotePeer ServerOf(const grpc::ClientContext& context, bool tls) {
   const std::vector<grpc::string_ref> pem = auth->FindPropertyValues(GRPC_X509_PEM_CERT_PROPERTY_NAME);
   if (!pem.empty()) server.certificate = IdentityOfPem({pem[0].data(), pem[0].size()});
   return server;
+}
+
+void WatchServer(const grpc::ClientContext& context, RevocationCheck& check) {
+  const std::shared_ptr<const grpc::AuthContext> auth = context.auth_context();
+  if (auth == nullptr) return;
+  std::string chain;
+  for (const char* property : {GRPC_X509_PEM_CERT_PROPERTY_NAME, GRPC_X509_PEM_CERT_CHAIN_PROPERTY_NAME}) {
+    for (const grpc::string_ref pem : auth->FindPropertyValues(property)) chain.append(pem.data(), pem.size());
+  }
+  check.SetPresentedChain(chain);
 }
 
 absl::Status RejectionIn(const grpc::Status& status) {

@@ -19,6 +19,7 @@ class Status;
 
 namespace troupe {
 
+class RevocationCheck;
 class TlsContext;
 
 // A channel for one call, with a connection of its own and no retry of a failed connection attempt. It may be released
@@ -31,6 +32,8 @@ std::shared_ptr<grpc::Channel> PeerChannel(const std::string& target, const TlsC
 
 // The server of a call that has had a response. The address is left empty.
 RemotePeer ServerOf(const grpc::ClientContext& context, bool tls);
+// Gives `check` the chain of that server, because gRPC ignores the revocation lists in a CA file.
+void WatchServer(const grpc::ClientContext& context, RevocationCheck& check);
 
 // kPermissionDenied with the server's escaped message if it has rejected the caller, and otherwise OK.
 absl::Status RejectionIn(const grpc::Status& status);

@@ -11,6 +11,7 @@
 
 #include "absl/time/clock.h"
 #include "clients/cpp/internal/connections/hosts_file.h"
+#include "cluster/tls/revocation_check.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/peer_check.h"
 #include "proto/grpc_cause.h"
@@ -71,6 +72,13 @@ std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address, const Tl
   return PeerChannel(target, tls, arguments);
 }
 
+absl::Status CheckNotRevoked(const grpc::ClientContext& context, const TlsContext* tls) {
+  if (tls == nullptr) return absl::OkStatus();
+  RevocationCheck check(*tls);
+  WatchServer(context, check);
+  return check.Check();
+}
+
 // Adds the answers to `round`. Returns the addresses at which a TLS handshake may have failed.
 std::vector<std::string> PollInto(bootstrap::Round& round, const std::vector<std::string>& addresses,
                                   const TlsContext* tls) {
@@ -97,6 +105,7 @@ std::vector<std::string> PollInto(bootstrap::Round& round, const std::vector<std
   for (size_t i = 0; i < polls.size(); ++i) {
     const Poll& poll = polls[i];
     round.insert_or_assign(addresses[i], FromProto(poll.status, poll.response, ServerOf(poll.context, tls != nullptr)));
+    if (absl::Status revoked = CheckNotRevoked(poll.context, tls); !revoked.ok()) round.at(addresses[i]) = revoked;
     if (poll.status.error_code() == grpc::StatusCode::UNAVAILABLE) failed.push_back(addresses[i]);
   }
   return failed;

@@ -2,6 +2,8 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <array>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -19,6 +21,19 @@ constexpr Duration kCrossing = absl::Milliseconds(300);
 constexpr Duration kMaxRedial = absl::Seconds(1);
 // The time that a peer has to hang up after a farewell.
 constexpr Duration kGoodbye = absl::Seconds(1);
+
+// Takes an address with or without its port.
+bool IsOnLoopback(const std::string& address) {
+  return address == "::1" || std::ranges::any_of(std::array{"127.", "::ffff:127.", "[::1]:", "localhost:"},
+                                                 [&address](const char* start) { return address.starts_with(start); });
+}
+
+// Explains the mistake of a node that connects from another machine, but advertises a loopback address.
+std::optional<std::string> LoopbackMistake(const LaneHello& hello, const RemotePeer& peer) {
+  if (!IsOnLoopback(hello.address) || peer.address.empty() || IsOnLoopback(peer.address)) return std::nullopt;
+  return absl::StrCat("node ", hello.name, " advertises the loopback address ", hello.address,
+                      ", but needs one in --listen and --advertise that other machines can reach");
+}
 
 }  // namespace
 
@@ -115,7 +130,8 @@ void LaneLinks::Opened(const StreamPtr& stream) {
 
 void LaneLinks::Greet(const StreamPtr& stream) {
   if (stream->hello.address == self_.address) {
-    return Refuse(stream, absl::StrCat(self_.address, " is the address of ", self_.name, " itself"));
+    return Refuse(stream, LoopbackMistake(stream->hello, stream->connection->peer())
+                              .value_or(absl::StrCat(self_.address, " is the address of ", self_.name, " itself")));
   }
   if (proven_->Has(stream->hello.address, stream->hello.run)) return Admit(stream);
   SetPhase(*stream, Phase::kDoubted);
@@ -146,19 +162,22 @@ void LaneLinks::Answered(const StreamPtr& stream, const LaneHello* answer, const
     proven_->Add(claim.address, claim.run);
     return Admit(stream);
   }
+  // If a node on another machine is on loopback, whoever else has that address is not at fault.
+  const std::optional<std::string> mistake = LoopbackMistake(claim, stream->connection->peer());
   if (answer != nullptr) {
-    return Refuse(stream, absl::StrCat(claim.address, " is the address of node ", answer->name, "; give node ",
-                                       claim.name, " its own with --advertise"));
+    return Refuse(stream, mistake.value_or(absl::StrCat(claim.address, " is the address of node ", answer->name,
+                                                        "; give node ", claim.name, " its own with --advertise")));
   }
   const auto link = links_.find(claim.address);
   const bool taken = link != links_.end() && link->second.stream != nullptr &&
                      link->second.stream->phase == Phase::kOpen && link->second.stream->hello.run != claim.run;
   if (taken) {
-    return Refuse(stream, absl::StrCat("node ", link->second.stream->hello.name, " is connected as ", claim.address,
-                                       ", where nobody answers now"));
+    return Refuse(stream, mistake.value_or(absl::StrCat("node ", link->second.stream->hello.name, " is connected as ",
+                                                        claim.address, ", where nobody answers now")));
   }
   if (unreachable_log_.NextWithoutTimer() != 0) {
-    LOG(WARNING) << "node " << claim.name << " advertises an address at which this node cannot reach it: " << reason
+    LOG(WARNING) << mistake.value_or(absl::StrCat(
+                        "node ", claim.name, " advertises an address at which this node cannot reach it: ", reason))
                  << "; only the connections that it makes itself are used";
   }
   Admit(stream);

@@ -77,6 +77,11 @@ std::optional<Problem> JoinProblem(TroupeNode& node, Instant started) {
 
 }  // namespace
 
+Problem WithLoopbackWarning(Problem waiting, const Problem& warning) {
+  waiting.remedy = absl::StrCat(warning.summary, "; ", warning.remedy);
+  return waiting;
+}
+
 absl::Status WaitingError(cluster::v1::NodeInfo node, const std::string& cluster_id, const Problem& problem) {
   cluster::v1::GetStatusResponse details;
   details.set_cluster_id(cluster_id);
@@ -102,7 +107,11 @@ absl::Status AwaitJoin(TroupeNode& node, const NodeFacts& facts, absl::FunctionR
       promise.set_value(std::move(status));
     });
     while (ready.wait_for(kPollInterval) != std::future_status::ready) {
-      if (const auto problem = JoinProblem(node, facts.started)) {
+      if (std::optional<Problem> problem = JoinProblem(node, facts.started)) {
+        const std::map<std::string, Problem> warnings = node.health().Warnings();
+        if (const auto found = warnings.find(kLoopbackSubject); found != warnings.end()) {
+          problem = WithLoopbackWarning(*std::move(problem), found->second);
+        }
         report(WaitingError(DescribeSelf(node.cluster(), facts), node.identity().cluster_id, *problem));
       }
       if (absl::Status aborted = abort(); !aborted.ok()) return aborted;

@@ -11,6 +11,11 @@
 
 namespace troupe {
 
+// The subject of the warning that the node is on loopback, while its seeds or peers are on other machines.
+inline constexpr char kLoopbackSubject[] = "loopback";
+// Adds that warning to the problem of a node that waits. The usual remedies would not help such a node.
+Problem WithLoopbackWarning(Problem waiting, const Problem& warning);
+
 // The error for clients of a node that is in no cluster yet, or whose cluster does not serve yet.
 absl::Status WaitingError(cluster::v1::NodeInfo node, const std::string& cluster_id, const Problem& problem);
 

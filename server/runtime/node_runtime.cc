@@ -130,6 +130,7 @@ absl::Status NodeRuntime::Listen() {
       std::move(peer_methods));
   if (!grpc.ok()) return grpc.status();
   grpc_ = *std::move(grpc);
+  loopback_monitor_.emplace(address(), AdvertisedAddress(options_.config, address(), MachineName()));
   return absl::OkStatus();
 }
 
@@ -193,10 +194,14 @@ absl::StatusOr<bool> NodeRuntime::Elect(DataDir& directory) {
   const std::string advertised = AdvertisedAddress(config, address(), MachineName());
   waiting_since_ = executor_.Now();
   const auto report = [&](const std::string& cause, const std::string& remedy) {
-    absl::Status error = WaitingError(
-        DescribeUnstarted(config, directory, advertised, executor_.Now() - waiting_since_), "",
-        {.summary = absl::StrCat("node ", config.name, " is running and waiting to create or join a cluster: ", cause),
-         .remedy = remedy});
+    Problem problem{
+        .summary = absl::StrCat("node ", config.name, " is running and waiting to create or join a cluster: ", cause),
+        .remedy = remedy};
+    if (const std::optional<Problem> warning = loopback_monitor_->Check(config.join, executor_.Now())) {
+      problem = WithLoopbackWarning(std::move(problem), *warning);
+    }
+    absl::Status error =
+        WaitingError(DescribeUnstarted(config, directory, advertised, executor_.Now() - waiting_since_), "", problem);
     ReportNotReady(std::string(error.message()));
     grpc_->RejectBeforeStart(error);
     return error;
@@ -276,6 +281,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   access_.SetPolicySource(node_->auth().policy());
   disk_monitor_->ReportTo(*node_);
   tls_monitor_->ReportTo(node_->health(), node_->auth().policy());
+  CheckLoopback();
 }
 
 DiskRoom NodeRuntime::RunMonitors() {
@@ -284,7 +290,18 @@ DiskRoom NodeRuntime::RunMonitors() {
   if (!limit_monitor_.has_value()) return room;
   limit_monitor_->Tick();
   backup_size_.Tick(*node_);
+  CheckLoopback();
   return room;
+}
+
+void NodeRuntime::CheckLoopback() {
+  std::vector<std::string> others = options_.config.join;
+  for (const swim::Member& member : node_->members()) others.push_back(member.node.address);
+  if (const std::optional<Problem> warning = loopback_monitor_->Check(std::move(others), executor_.Now())) {
+    node_->health().Warn(kLoopbackSubject, *warning);
+  } else {
+    node_->health().EndWarning(kLoopbackSubject, "no seed or peer is on another machine any more");
+  }
 }
 
 absl::Status NodeRuntime::AwaitReady() {
@@ -306,7 +323,10 @@ absl::Status NodeRuntime::AwaitReady() {
     ReportNotReady(std::string(reason.message()));
     grpc_->RejectWhileJoining(*api_, reason);
   };
-  const auto abort = [&] { return rejection().ok() ? CheckJoinTimeout(waiting) : rejection(); };
+  const auto abort = [&] {
+    CheckLoopback();
+    return rejection().ok() ? CheckJoinTimeout(waiting) : rejection();
+  };
   return AwaitJoin(*node_, facts_, report, abort);
 }
 
@@ -325,6 +345,7 @@ absl::Status NodeRuntime::Serve() {
     serving_ = true;
   }
   WarnOfIgnoredSettings(options_.config, node_->map());
+  CheckLoopback();
   tracing_.StartExport(node_->cluster());
   grpc_->Serve(*api_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);

@@ -23,6 +23,7 @@
 #include "server/runtime/budgets.h"
 #include "server/runtime/disk_monitor.h"
 #include "server/runtime/limit_monitor.h"
+#include "server/runtime/loopback_monitor.h"
 #include "server/runtime/node_files.h"
 #include "server/runtime/node_options.h"
 #include "server/runtime/node_tls.h"
@@ -94,6 +95,7 @@ class NodeRuntime {
   void StartNode(const ParsedConfig& parsed, const App& app);
   // Runs once a second, on a thread that may block.
   DiskRoom RunMonitors();
+  void CheckLoopback();
   void ReportNotReady(const std::string& reason);
   void OnDecommissioned();
   void LeaveIfDispensable(Duration timeout);
@@ -115,6 +117,7 @@ class NodeRuntime {
   bool wait_ended_ TROUPE_GUARDED_BY(mutex_) = false;
   std::optional<LimitMonitor> limit_monitor_ TROUPE_GUARDED_BY(mutex_);  // while the node serves
   BackupSizeMonitor backup_size_;
+  std::optional<LoopbackMonitor> loopback_monitor_;  // set once the node listens
   CondVar changed_;
   bool first_join_ = false;
   Instant waiting_since_;  // the election and the join each get join_timeout

@@ -135,7 +135,7 @@ using EnvironmentLookup = std::function<std::optional<std::string>(const std::st
 // Returns the whole content of a file, or the reason why it cannot be read.
 using FileReader = std::function<absl::StatusOr<std::string>(const std::string& path)>;
 
-// `args` are the arguments after the program's name. Every error is kInvalidArgument, one line that names the flag,
+// `args` are the arguments after the program's name. Every error is kInvalidArgument, and names the flag,
 // variable or place in the file at fault and what would be right; the program prints it after "error: " and exits with
 // 2. With --help or --version nothing else is checked. The file that --config or TROUPE_CONFIG names is checked whole,
 // even where something outranks it.

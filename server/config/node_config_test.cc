@@ -67,11 +67,11 @@ TEST(NodeConfigTest, WithoutAnythingItIsTheDefaults) {
 TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
   Machine machine;
   machine.files["a.toml"] = "name = \"f\"\nlisten = \"f:1\"\ndata-dir = \"f\"\n";
-  machine.variables = {{"TROUPE_CONFIG", "a.toml"}, {"TROUPE_LISTEN", "e:1"}, {"TROUPE_DATA_DIR", "e"}};
+  machine.variables = {{"TROUPE_CONFIG", "a.toml"}, {"TROUPE_LISTEN", "localhost:1"}, {"TROUPE_DATA_DIR", "e"}};
   absl::StatusOr<ParsedConfig> parsed = machine.Parse({"--data-dir", "flag"});
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->config.name, "f");
-  EXPECT_EQ(parsed->config.listen, "e:1");
+  EXPECT_EQ(parsed->config.listen, "localhost:1");
   EXPECT_EQ(parsed->config.data_dir, "flag");
   EXPECT_THAT(
       parsed->origins,
@@ -197,7 +197,8 @@ TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
 
 TEST(NodeConfigTest, HttpIsServedOnLoopbackAloneNearTheOtherPort) {
   const auto address = [](const std::vector<std::string>& args, const std::string& listening) -> std::string {
-    const absl::StatusOr<std::string> found = HttpAddress(Machine().Parse(args)->config, listening);
+    const Machine plaintext{{{"TROUPE_TLS_MODE", "off"}}, {}};
+    const absl::StatusOr<std::string> found = HttpAddress(plaintext.Parse(args)->config, listening);
     return found.ok() ? *found : std::string(found.status().message());
   };
   EXPECT_EQ(address({}, "127.0.0.1:7101"), "127.0.0.1:7301");
@@ -314,6 +315,20 @@ TEST(NodeConfigTest, TlsIsTurnedOffOnlyByNameAndWithoutCertificates) {
   EXPECT_FALSE(TlsIsTurnedOff(NodeConfig()));
   EXPECT_THAT(Machine().Error({"--tls-mode=off", "--tls-cert=c", "--tls-key=k", "--tls-ca=a"}),
               StartsWith("--tls-mode: off contradicts --tls-cert;"));
+}
+
+TEST(NodeConfigTest, ListeningBeyondLoopbackNeedsTlsOrTheModeOff) {
+  const Machine tls{{{"TROUPE_TLS_CERT", "c"}, {"TROUPE_TLS_KEY", "k"}, {"TROUPE_TLS_CA", "ca"}}, {}};
+  for (const std::string host : {"0.0.0.0", "[::]", "10.0.0.1", "db1", "127.example.com"}) {
+    const std::string listen = "--listen=" + host + ":7101";
+    EXPECT_THAT(Machine().Error({listen}), StartsWith("--listen: \"" + host + ":7101\" is not on loopback"));
+    EXPECT_EQ(Machine().Error({listen, "--tls-mode=off"}), "(accepted)");
+    EXPECT_EQ(tls.Error({listen}), "(accepted)");
+    EXPECT_EQ(tls.Error({listen, "--tls-mode=transitional"}), "(accepted)");
+  }
+  EXPECT_THAT(Machine().Error({"--listen=[fd00::1]:1"}), HasSubstr("troupe certs certs n1 --host=fd00::1\n"));
+  EXPECT_THAT(Machine().Error({"--listen=[::]:1", "--advertise=db1:1"}), HasSubstr(" --host=db1\n"));
+  EXPECT_FALSE(CompleteNodeConfig({.listen = "0.0.0.0:7101"}).ok());
 }
 
 TEST(NodeConfigTest, HttpLeavesLoopbackOnlyWhenTlsIsRequired) {
@@ -458,7 +473,7 @@ TEST(NodeConfigTest, AFileThatCannotBeReadIsNamedWithWhoAskedForIt) {
 
 TEST(NodeConfigTest, AListenAddressIsAHostAndAPort) {
   for (const char* good : {"127.0.0.1:7101", "0.0.0.0:0", "[::1]:65535", "[::]:1", "node-1.example.org:7101"}) {
-    EXPECT_TRUE(Machine().Parse({std::string("--listen=") + good}).ok()) << good;
+    EXPECT_TRUE(Machine().Parse({std::string("--listen=") + good, "--tls-mode=off"}).ok()) << good;
   }
   for (const char* bad : {"7101", "127.0.0.1", "127.0.0.1:", ":7101", "a:65536", "a:99999999999", "a:+1", "a:1x",
                           "::1:7101", "[::1]", "[]:1", "[host]:1", "a b:1", "[::1]x:1", "unix:/tmp/x:1"}) {

@@ -19,7 +19,7 @@ Identity and membership
   --name=NAME                 unique node name, of 1 to 63 characters from a-z 0-9 - _ .
                               (default n1)
   --listen=HOST:PORT          address for clients and other nodes; the host 0.0.0.0 means all
-                              interfaces (default 127.0.0.1:7101)
+                              interfaces; beyond loopback it needs TLS (default 127.0.0.1:7101)
   --advertise=HOST:PORT       address that others connect to (default: that of --listen, with this
                               machine's hostname in place of 0.0.0.0)
   --join=HOST:PORT,...        up to 16 nodes of the cluster to join; without this flag, a node that
@@ -113,8 +113,9 @@ Ending a quarantine
   --keep-cluster=ID           serve the new cluster with this ID, although another cluster still
                               counts this node as a member
 
-Example: run this on each of the hosts a, b and c, with its own name
-  troupe-node --name=a --listen=0.0.0.0:7101 --join=a:7101,b:7101,c:7101 --bootstrap-expect=3
+Example: after troupe certs pki a b c, run this on each of the hosts a, b and c, with its own name
+  troupe-node --name=a --listen=0.0.0.0:7101 --join=a:7101,b:7101,c:7101 --bootstrap-expect=3 \
+    --tls-cert=pki/a.crt --tls-key=pki/a.key --tls-ca=pki/ca.crt
 )";
 
 constexpr std::string_view kSecurityHelp =
@@ -123,10 +124,11 @@ constexpr std::string_view kSecurityHelp =
   --tls-cert=FILE             the node's certificate, then its intermediates; its common name
                               must be that of --name
   --tls-key=FILE              the certificate's private key, without a passphrase
-  --tls-ca=FILE               the CAs that sign the certificates of nodes and clients
-  --tls-mode=MODE             required (the default with a certificate), or transitional: also
-                              accept plaintext and anonymous callers, while a running cluster moves
-                              to TLS
+  --tls-ca=FILE               the CAs that sign the certificates of nodes and clients, and their
+                              revocation lists
+  --tls-mode=MODE             required (the default with a certificate); transitional: also accept
+                              plaintext and anonymous callers, while a running cluster moves to TLS;
+                              or off: serve beyond loopback without TLS, open to all who reach it
   --metrics-listen=HOST:PORT  serve only /metrics and the probes here, without TLS or authentication
                               (default off)
   --websocket-origins=ORIGIN,...
@@ -134,6 +136,7 @@ constexpr std::string_view kSecurityHelp =
                               or * for all (default none)
 
 The three files are PEM. Give all or none. The node reloads them when they change.
+--listen may be an address beyond loopback only with these files or with --tls-mode=off.
 --http may be an address beyond loopback only when TLS is required.
 
 A certificate for one client port, from any issuer

@@ -10,6 +10,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
 #include "actor/executor/cpu_list.h"
@@ -220,6 +221,23 @@ absl::Status CheckTlsCombination(const GivenSettings& settings) {
                                                      : "; see --help=security"));
 }
 
+absl::Status CheckListenExposure(const NodeConfig& config, const GivenSetting& listen) {
+  if (ListensOnLoopback(config) || TlsModeOf(config) != TlsMode::kOff || TlsIsTurnedOff(config)) {
+    return absl::OkStatus();
+  }
+  const std::string host = HostOf(config.advertise.empty() ? config.listen : config.advertise);
+  const std::string certified = IsWildcard(host) ? "$(hostname)" : absl::StrReplaceAll(host, {{"[", ""}, {"]", ""}});
+  const std::string files = "certs/" + config.name;
+  return absl::InvalidArgumentError(absl::StrCat(
+      listen.place, ": ", QuotedValue(listen.value),
+      " is not on loopback, and without TLS anyone who reaches it has full access",
+      "\n  create certificates, and add them to the node's other settings (see --help=security):",
+      "\n    troupe certs certs ", config.name, " --host=", certified,  //
+      "\n    troupe-node --name=", config.name, " --listen=", AsWord(config.listen),
+      " --tls-ca=certs/ca.crt --tls-cert=", files, ".crt --tls-key=", files, ".key",
+      "\n  or add --tls-mode=off, if you trust the network or this node's cluster already runs without TLS"));
+}
+
 absl::Status CheckHttpExposure(const NodeConfig& config, const GivenSetting& http) {
   if (config.http.empty() || config.http == "off" || IsLoopback(HostOf(config.http))) return absl::OkStatus();
   if (TlsModeOf(config) == TlsMode::kRequired) return absl::OkStatus();
@@ -335,6 +353,7 @@ absl::Status CheckCombination(const NodeConfig& config, const GivenSettings& set
   status.Update(CheckEtcdCombination(settings));
   status.Update(CheckPortTlsCombination(settings));
   status.Update(CheckOtlpCombination(config, settings));
+  status.Update(CheckListenExposure(config, settings.at("listen")));
   return status;
 }
 

@@ -38,7 +38,7 @@ dns = socket.socket(type=socket.SOCK_DGRAM)
 dns.bind(("127.0.0.1", 53))
 addresses = [f"db.test:{port}" for port in (7101, 7102, 7103)]
 nodes = [subprocess.Popen([program, f"--name=n{i}", f"--data-dir=n{i}", "--listen=" + address, "--http=off",
-                           "--shards=1", "--bootstrap-expect=3", "--join=" + ",".join(addresses)],
+                           "--tls-mode=off", "--shards=1", "--bootstrap-expect=3", "--join=" + ",".join(addresses)],
                           stdout=subprocess.PIPE) for i, address in enumerate(addresses)]
 assert all(b"ready\\n" in each.stdout for each in nodes)
 subprocess.run([cli, "--endpoint=" + addresses[0], "--timeout=20s", "set", "a", "1"], check=True)

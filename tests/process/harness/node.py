@@ -160,10 +160,13 @@ class Node:
         self.address = self.pid = None
         if shards := os.environ.get("FORCED_SHARDS"):
             flags = (*(flag for flag in flags if not flag.startswith("--shards=")), "--shards=" + shards)
+        beyond_loopback = not listen.startswith(("127.", "[::1]", "localhost"))
+        if beyond_loopback and not any(flag.startswith("--tls-") for flag in flags):
+            flags = (*flags, "--tls-mode=off")
         command = [*tracer, program or NODE, "--name=" + self.name, "--listen=" + listen,
                    "--data-dir=" + self.data_dir, *flags]
         creates_cluster = not os.path.exists(self.data_dir) and not any(flag.startswith("--join=") for flag in flags)
-        if creates_cluster and not program and not listen.startswith(("127.", "[::1]", "localhost")):
+        if creates_cluster and not program and beyond_loopback:
             # Beyond loopback, a node creates no cluster by itself.
             subprocess.run([NODE, "init", "--name=" + self.name, "--data-dir=" + self.data_dir], check=True,
                            stdout=subprocess.DEVNULL, timeout=DEADLINE, env=clean_environment())

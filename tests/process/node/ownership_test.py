@@ -68,16 +68,17 @@ class SecondProcessTest(OwnershipCase):
 class InitTest(OwnershipCase):
     def test_a_node_beyond_loopback_creates_no_cluster_without_init(self):
         data = os.path.join(self.directory, "volume/n1")
-        for flags in (["--listen=0.0.0.0:0"], ["--listen=127.0.0.1:0", "--etcd-listen=0.0.0.0:0"]):
+        everywhere = ["--listen=0.0.0.0:0", "--tls-mode=off"]
+        for flags in (everywhere, ["--listen=127.0.0.1:0", "--etcd-listen=0.0.0.0:0"]):
             self.assertIn("`troupe-node init`", self.run_node("--data-dir=" + data, *flags, code=USAGE))
         self.assertEqual(os.listdir(self.directory), [])
         os.makedirs(data)  # as the mount point of a volume that is missing
         for _ in range(2):
-            self.assertIn("mount its volume", self.run_node("--data-dir=" + data, "--listen=0.0.0.0:0", code=USAGE))
+            self.assertIn("mount its volume", self.run_node("--data-dir=" + data, *everywhere, code=USAGE))
 
     def test_init_creates_the_cluster_once(self):
         n1 = self.node()
-        flags = ["--data-dir=" + n1.data_dir, "--listen=0.0.0.0:0", "--shards=2"]
+        flags = ["--data-dir=" + n1.data_dir, "--listen=0.0.0.0:0", "--tls-mode=off", "--shards=2"]
         cluster = self.run_node("init", *flags, code=0).split()[2]
         n1.start("--advertise=127.0.0.1:0", "--shards=2", listen="0.0.0.0:0")
         status = n1.api("status")

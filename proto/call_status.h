@@ -22,17 +22,21 @@ inline absl::string_view DeliverySuffix(actor::v1::CallError::Delivery delivery)
 }
 
 // Adds the CallError to the details, and the delivery to the end of the text.
-inline absl::Status WithCallError(const absl::Status& status, actor::v1::CallError::Reason reason,
-                                  actor::v1::CallError::Delivery delivery) {
-  absl::Status result(status.code(), absl::StrCat(status.message(), DeliverySuffix(delivery)));
+inline absl::Status WithCallError(const absl::Status& status, const actor::v1::CallError& error) {
+  absl::Status result(status.code(), absl::StrCat(status.message(), DeliverySuffix(error.delivery())));
   status.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) {
     result.SetPayload(url, absl::Cord(std::string(payload)));
   });
+  result.SetPayload(kCallErrorUrl, absl::Cord(error.SerializeAsString()));
+  return result;
+}
+
+inline absl::Status WithCallError(const absl::Status& status, actor::v1::CallError::Reason reason,
+                                  actor::v1::CallError::Delivery delivery) {
   actor::v1::CallError error;
   error.set_reason(reason);
   error.set_delivery(delivery);
-  result.SetPayload(kCallErrorUrl, absl::Cord(error.SerializeAsString()));
-  return result;
+  return WithCallError(status, error);
 }
 
 inline std::optional<actor::v1::CallError> CallErrorOf(const absl::Status& status) {

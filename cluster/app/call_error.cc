@@ -11,6 +11,11 @@ namespace {
 // The text travels twice in gRPC trailers, once percent-encoded, and clients limit those to 8 KiB.
 constexpr size_t kMaxCallErrorBytes = 1000;
 constexpr size_t kMaxExcerptBytes = 100;
+constexpr char kInternalError[] = "internal error";
+
+bool IsCodeOfUncaughtError(absl::StatusCode code) {
+  return code == absl::StatusCode::kInternal || code == absl::StatusCode::kUnknown;
+}
 
 absl::StatusCode CodeOfReason(CallError::Reason reason) {
   switch (reason) {
@@ -60,6 +65,23 @@ absl::Status CallFailure(CallError::Reason reason, CallError::Delivery delivery,
 absl::Status ApplicationFailure(const absl::Status& error) {
   return WithCallError(absl::Status(error.code(), BoundedText(error.message())), CallError::APPLICATION,
                        CallError::DELIVERED);
+}
+
+absl::Status TurnFailure(const absl::Status& error, std::optional<absl::string_view> chosen,
+                         absl::string_view message_id) {
+  CallError details;
+  details.set_reason(CallError::APPLICATION);
+  details.set_delivery(CallError::DELIVERED);
+  if (chosen.has_value() ? chosen->empty() : IsCodeOfUncaughtError(error.code())) {
+    details.set_public_message(absl::StrCat(kInternalError, " in message ", message_id));
+  } else if (chosen.has_value()) {
+    details.set_public_message(BoundedText(*chosen));
+  }
+  return WithCallError(absl::Status(error.code(), BoundedText(error.message())), details);
+}
+
+std::string PublicErrorText(absl::StatusCode code, absl::string_view text) {
+  return IsCodeOfUncaughtError(code) ? kInternalError : std::string(text.substr(0, text.find(kCausedBy)));
 }
 
 absl::Status ClassifyRouteError(const absl::Status& error, const std::string& where) {

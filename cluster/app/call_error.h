@@ -3,6 +3,7 @@
 #ifndef TROUPE_CLUSTER_APP_CALL_ERROR_H_
 #define TROUPE_CLUSTER_APP_CALL_ERROR_H_
 
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -21,6 +22,17 @@ inline absl::Status Undelivered(CallError::Reason reason, absl::string_view text
 }
 // Keeps the code of a handler's error.
 absl::Status ApplicationFailure(const absl::Status& error);
+// The same for the error of a virtual actor's turn, with the text for callers that may not inspect the actor. That is
+// the text that the handler has `chosen`, which is empty for an uncaught error, and absent if its host does not say.
+absl::Status TurnFailure(const absl::Status& error, std::optional<absl::string_view> chosen,
+                         absl::string_view message_id);
+
+// All SDKs join an error's text and that of its cause with these words.
+inline constexpr char kCausedBy[] = ", caused by ";
+// What any caller may see of a handler's error of which only the code and the whole text are known. That is the text
+// without its causes, or "internal error" for the codes that an uncaught exception gets.
+std::string PublicErrorText(absl::StatusCode code, absl::string_view text);
+
 // Classifies an error that arose on the way to another actor; see RemoteActors. `where` names that for people.
 absl::Status ClassifyRouteError(const absl::Status& error, const std::string& where);
 

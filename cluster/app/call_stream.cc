@@ -69,11 +69,12 @@ void CallStream::Begin(ClientFrame& frame) {
   }
   const Duration timeout = sink_.timeout_of(frame.timeout_ms());
   if (frame.has_ask()) {
-    Done<actor::v1::Reply> done = ResultInto(frame.id(), bytes, &ServerFrame::mutable_reply);
+    Done<actor::v1::Reply> done = ResultInto(frame.id(), frame.ask().actor(), bytes, &ServerFrame::mutable_reply);
     EndSpanBefore(StartFrameSpan(router_.tracer(), "troupe.actor.v1.ActorService/Ask", *frame.mutable_ask()), done);
     router_.Ask(std::move(*frame.mutable_ask()), timeout, std::move(done));
   } else {
-    Done<actor::v1::Accepted> done = ResultInto(frame.id(), bytes, &ServerFrame::mutable_accepted);
+    Done<actor::v1::Accepted> done =
+        ResultInto(frame.id(), frame.tell().actor(), bytes, &ServerFrame::mutable_accepted);
     EndSpanBefore(StartFrameSpan(router_.tracer(), "troupe.actor.v1.ActorService/Tell", *frame.mutable_tell()), done);
     router_.Tell(std::move(*frame.mutable_tell()), timeout, std::move(done));
   }
@@ -92,8 +93,10 @@ absl::Status CallStream::Admit(size_t bytes) {
 }
 
 template <typename Response>
-Done<Response> CallStream::ResultInto(uint64_t id, size_t bytes, Response* (ServerFrame::*field)()) {
-  return [self = shared_from_this(), id, bytes, field](absl::StatusOr<Response> response) {
+Done<Response> CallStream::ResultInto(uint64_t id, const std::string& actor, size_t bytes,
+                                      Response* (ServerFrame::*field)()) {
+  return [self = shared_from_this(), id, actor = actor, bytes, field](absl::StatusOr<Response> response) {
+    if (!response.ok() && self->sink_.redact != nullptr) response = self->sink_.redact(actor, response.status());
     ServerFrame result = response.ok() ? ServerFrame() : FailureFrame(id, response.status());
     result.set_id(id);
     if (response.ok()) *(result.*field)() = *std::move(response);

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -31,6 +32,8 @@ class CallStream final : public EndOfTurnHook, public std::enable_shared_from_th
     std::function<Duration(uint32_t)> timeout_of;
     // Runs a task after the work that the calling thread has at hand; false if this thread has no such moment.
     std::function<bool(std::function<void()>)> defer = [](const std::function<void()>&) { return false; };
+    // Gives the error of a call to `actor` as this client may see it. If it is null, the client sees all.
+    std::function<absl::Status(const std::string& actor, const absl::Status& error)> redact = nullptr;
   };
 
   CallStream(CallRouter& router, Sink sink) : router_(router), sink_(std::move(sink)) {}
@@ -45,7 +48,8 @@ class CallStream final : public EndOfTurnHook, public std::enable_shared_from_th
   void Begin(actor::v1::ClientFrame& frame);
   absl::Status Admit(size_t bytes);
   template <typename Response>
-  Done<Response> ResultInto(uint64_t id, size_t bytes, Response* (actor::v1::ServerFrame::*field)());
+  Done<Response> ResultInto(uint64_t id, const std::string& actor, size_t bytes,
+                            Response* (actor::v1::ServerFrame::*field)());
   void Queue(actor::v1::ServerFrame result) TROUPE_REQUIRES(mutex_);
   void Flush();
   void SendQueued() TROUPE_REQUIRES(mutex_);

@@ -1,7 +1,9 @@
 #include "cluster/pubsub/local_subscribers.h"
 
+#include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/health/capacity.h"
+#include "cluster/pubsub/pubsub.h"
 
 namespace troupe::pubsub {
 namespace {
@@ -105,7 +107,7 @@ void LocalSubscribers::Acknowledge(uint64_t id, const messaging::v1::SubscribeRe
   auto entry = subscriber->unacknowledged.extract(ack.token());
   if (entry.empty()) return;
   Settle(std::move(entry.mapped()),
-         ack.error().empty() ? "" : "a subscriber rejected it with " + QuotedExcerpt(ack.error()));
+         ack.error().empty() ? "" : absl::StrCat(kSubscriberRejected, " with ", QuotedExcerpt(ack.error())));
 }
 
 void LocalSubscribers::Settle(AddressedReceipt receipt, std::string error) {

@@ -26,6 +26,9 @@ namespace pubsub {
 class Broker;
 }  // namespace pubsub
 
+// In the error of an acknowledged publish, what follows these words is a subscriber's own text.
+inline constexpr char kSubscriberRejected[] = "a subscriber rejected it";
+
 // Thread-safe. The broker runs until the actor system ends. Sessions must be destroyed before that, and this object may
 // then only be destroyed.
 class PubSub {

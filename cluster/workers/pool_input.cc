@@ -63,9 +63,11 @@ api::TaskResult BoundedResult(api::TaskResult result) {
   result.DiscardUnknownFields();
   // absl::Status maps an invalid code to UNKNOWN.
   result.set_code(static_cast<int>(absl::Status(static_cast<absl::StatusCode>(result.code()), "").code()));
-  if (result.error().size() > kMaxTaskErrorBytes) {
-    result.set_error(std::string(Utf8Prefix(result.error(), kMaxTaskErrorBytes)) + "...");
-  }
+  const auto shorten = [](std::string& text) {
+    if (text.size() > kMaxTaskErrorBytes) text = std::string(Utf8Prefix(text, kMaxTaskErrorBytes)) + "...";
+  };
+  shorten(*result.mutable_error());
+  if (result.has_public_error()) shorten(*result.mutable_public_error());
   return result;
 }
 

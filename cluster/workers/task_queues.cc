@@ -163,7 +163,7 @@ void TaskQueues::Complete(TaskRef task, api::TaskResult result) {
   const auto found = submissions_.find(task.first);
   if (found == submissions_.end()) return;
   Submission& submission = found->second;
-  const size_t bytes = result.data().size() + result.error().size();
+  const size_t bytes = result.data().size() + result.error().size() + result.public_error().size();
   if (submission.result_bytes + bytes > kMaxSubmitResultBytes) {
     result = FailedResult(absl::OutOfRangeError(absl::StrCat("the task ran, but the results of this request exceed ",
                                                              kMaxSubmitResultBytes, " bytes; submit fewer at once")));

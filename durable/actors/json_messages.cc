@@ -36,12 +36,23 @@ std::string JsonStringOf(const std::string& text) {
   return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
+// An outcome has only one text, and a workflow makes it the error of its run, which callers read. So PublicErrorText
+// must find no details in it, as it would in a group of errors or in a wrapped one.
+std::string TextForRequester(const absl::Status& error) {
+  std::string text = CauseOf(error);
+  const CallError details = ErrorOfCall(error);
+  const bool is_separable =
+      !details.has_public_message() ||
+      PublicErrorText(error.code(), text) == PublicErrorText(error.code(), details.public_message());
+  return is_separable ? text : absl::StrCat(details.public_message(), kCausedBy, text);
+}
+
 std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out) {
   const std::string start =
       absl::StrCat(R"({"context":)", JsonOrNull(context_json), timed_out ? R"(,"timed_out":true)" : "");
   if (result.ok()) return absl::StrCat(start, R"(,"reply":)", JsonOrNull(result->json()), "}");
   const nlohmann::json error = {{"code", absl::StatusCodeToString(result.status().code())},
-                                {"message", CauseOf(result.status())}};
+                                {"message", TextForRequester(result.status())}};
   return absl::StrCat(start, R"(,"error":)", error.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), "}");
 }
 

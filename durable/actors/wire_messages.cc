@@ -115,7 +115,7 @@ CallResult ResultOfOutcome(pb::TurnOutcome outcome) {
   if (!outcome.has_failure()) return std::move(*outcome.mutable_reply());
   const actor::v1::ServerFrame::Failure& failure = outcome.failure();
   const auto code = failure.code() == 0 ? absl::StatusCode::kUnknown : static_cast<absl::StatusCode>(failure.code());
-  return WithCallError(absl::Status(code, failure.message()), failure.error().reason(), failure.error().delivery());
+  return WithCallError(absl::Status(code, failure.message()), failure.error());
 }
 
 std::string CauseOf(const absl::Status& error) { return std::string(CauseWithoutDelivery(error)); }
@@ -123,7 +123,9 @@ std::string CauseOf(const absl::Status& error) { return std::string(CauseWithout
 CallError ErrorOfCall(const absl::Status& error) { return CallErrorOf(error).value_or(CallError()); }
 
 absl::Status WithDelivery(const absl::Status& error, CallError::Delivery delivery) {
-  return WithCallError(absl::Status(error.code(), CauseOf(error)), ErrorOfCall(error).reason(), delivery);
+  CallError details = ErrorOfCall(error);
+  details.set_delivery(delivery);
+  return WithCallError(absl::Status(error.code(), CauseOf(error)), details);
 }
 
 absl::Status MaybeDelivered(const absl::Status& error) {

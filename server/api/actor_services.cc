@@ -22,6 +22,7 @@
 #include "server/api/duplex_method.h"
 #include "server/api/filter_parts.h"
 #include "server/api/handlers.h"
+#include "server/api/redaction.h"
 #include "server/node/node.h"
 #include "troupe/actor/v1/actor.pb.h"
 #include "troupe/actor/v1/host.pb.h"
@@ -57,21 +58,23 @@ absl::Status Authorize(const FilterContext& context, actor1::Call& request) {
 
 absl::Status Authorize(const FilterContext& context, actor1::ListVirtualActorsRequest& request) {
   // The service rejects a prefix that it would not apply.
-  return Need(context, AccessKind::kCallPrefix, PrefixOfActorType(request.type()) + request.id_prefix());
+  return Need(context, AccessKind::kCallOrInspectPrefix, PrefixOfActorType(request.type()) + request.id_prefix());
 }
 
 template <typename Request>
 absl::Status AuthorizeInspection(const FilterContext& context, Request& request) {
-  return Need(context, AccessKind::kCall, request.actor());
+  return Need(context, AccessKind::kInspect, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::GetActorStatusRequest& request) {
+  return Need(context, AccessKind::kCallOrInspect, request.actor());
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::ListDeadLettersRequest& request) {
-  if (request.type().empty()) return Need(context, AccessKind::kCall, request.actor());
-  // kCall keeps the reserved types to administrators.
-  const std::string prefix = PrefixOfActorType(request.type());
-  absl::Status status = Need(context, AccessKind::kCallPrefix, prefix);
-  if (status.ok()) status = Need(context, AccessKind::kCall, prefix);
-  return status.ok() && !request.actor().empty() ? Need(context, AccessKind::kCall, request.actor()) : status;
+  if (request.type().empty()) return AuthorizeInspection(context, request);
+  // A grant that covers the name "TYPE:" covers all actors of the type.
+  absl::Status status = Need(context, AccessKind::kInspect, PrefixOfActorType(request.type()));
+  return status.ok() && !request.actor().empty() ? AuthorizeInspection(context, request) : status;
 }
 
 // A dead letter may be a message that no client could send, so `call` is not enough. The service rejects a request that
@@ -148,13 +151,17 @@ absl::Status Authorize(const FilterContext& context, actor1::HostRequest& reques
 
 class ConnectStream final : public RpcStream {
  public:
-  ConnectStream(CallRouter& router, const std::shared_ptr<RpcCall>& call)
+  ConnectStream(CallRouter& router, AccessControl& access, const std::shared_ptr<RpcCall>& call)
       : stream_(std::make_shared<CallStream>(
             router, CallStream::Sink{
                         .send = [call](const actor::v1::ServerFrames& frames) { call->Send(frames); },
                         .finish = [call](const absl::Status& status) { call->Finish(status); },
                         .timeout_of = [](uint32_t ms) { return TimeoutOf(ms); },
-                        .defer = [](std::function<void()> task) { return EventLoop::AtEndOfRound(std::move(task)); }})),
+                        .defer = [](std::function<void()> task) { return EventLoop::AtEndOfRound(std::move(task)); },
+                        .redact =
+                            [&access, call](const std::string& actor, const absl::Status& error) {
+                              return RedactCallError(*PermissionsOfCaller(access, *call), actor, error);
+                            }})),
         trace_context_(ValidTraceContext(call->traceparent(), call->tracestate())) {}
 
   void Take(const std::string& message) override {
@@ -175,15 +182,44 @@ class ConnectStream final : public RpcStream {
 };
 
 std::unique_ptr<RpcStream> OpenConnect(const ApiCall& call) {
-  return std::make_unique<ConnectStream>(call.backend.node.app_host().router(), call.rpc);
+  return std::make_unique<ConnectStream>(call.backend.node.app_host().router(), call.backend.access, call.rpc);
 }
 
 std::unique_ptr<RpcStream> OpenHost(const ApiCall& call) {
   return Duplex(call, call.backend.node.virtual_actors(), &VirtualRuntime::OpenWorker);
 }
 
+// It looks up the caller's permissions only after a failure, so that a successful call does not pay for that.
+template <typename Response>
+Done<Response> FinishActorCall(const ApiCall& call, std::string actor) {
+  return [&access = call.backend.access, rpc = call.rpc,
+          actor = std::move(actor)](const absl::StatusOr<Response>& response) {
+    if (response.ok()) return rpc->Finish(absl::OkStatus(), &*response);
+    rpc->Finish(RedactCallError(*PermissionsOfCaller(access, *rpc), actor, response.status()));
+  };
+}
+
+void ServeAsk(const ApiCall& call, actor1::Call request) {
+  Done<actor1::Reply> done = FinishActorCall<actor1::Reply>(call, request.actor());
+  ServiceOf(call.backend, ServiceTag<CallRouter>())
+      .Ask(std::move(request), TimeoutOf(call.rpc->timeout()), std::move(done));
+}
+
+void ServeTell(const ApiCall& call, actor1::Call request) {
+  Done<actor1::Accepted> done = FinishActorCall<actor1::Accepted>(call, request.actor());
+  ServiceOf(call.backend, ServiceTag<CallRouter>())
+      .Tell(std::move(request), TimeoutOf(call.rpc->timeout()), std::move(done));
+}
+
+void ServeActorListing(const ApiCall& call, const actor1::ListVirtualActorsRequest& request) {
+  ServiceOf(call.backend, ServiceTag<ActorInspector>())
+      .ListVirtualActors(request, TimeoutOf(call.rpc->timeout()),
+                         FinishRedacted<actor1::ListVirtualActorsResponse>(call));
+}
+
 void ServeActorStatus(const ApiCall& call, const actor1::GetActorStatusRequest& request) {
-  ServiceOf(call.backend, ServiceTag<ActorInspector>()).GetActorStatus(request, call.rpc->timeout(), FinishCall(call));
+  ServiceOf(call.backend, ServiceTag<ActorInspector>())
+      .GetActorStatus(request, call.rpc->timeout(), FinishRedacted<actor1::ActorStatus>(call));
 }
 
 ApiService ActorRpcs() {
@@ -196,8 +232,8 @@ ApiService ActorRpcs() {
           absl::StrCat("the request is too large: the limit for its payload is ", kMaxCallPayloadBytes, " bytes"))};
   const std::vector<ApiMethod> rows = {
       {"Lookup", Unary<&CallRouter::Lookup, Authorize>(), allow::kGranted, calling},
-      {"Ask", Unary<&CallRouter::Ask, Authorize>(), allow::kGranted, calling},
-      {"Tell", Unary<&CallRouter::Tell, Authorize>(), allow::kGranted, calling},
+      {"Ask", Unary<ServeAsk, Authorize>(), allow::kGranted, calling},
+      {"Tell", Unary<ServeTell, Authorize>(), allow::kGranted, calling},
       {"Connect", Filtered<actor1::ClientFrames, Authorize>({.open = OpenConnect}), allow::kGranted,
        RpcMethod{.cut_off = WhenCutOff::kDrain}},
       {"ListActors",
@@ -228,11 +264,11 @@ ApiService VirtualActorRpcs() {
       // IDs are users' data, as keys are, so the monitor permission shows only the types.
       {"ListTypes", Unary<&ActorInspector::ListTypes>(), allow::kMonitor, operating,
        HttpBinding{"GET /api/v1/virtual/types", kMonitoringRoutes}},
-      {"ListVirtualActors", Unary<&ActorInspector::ListVirtualActors, Authorize>(), allow::kGranted, reading,
+      {"ListVirtualActors", Unary<ServeActorListing, Authorize>(), allow::kGranted, reading,
        HttpBinding{"GET /api/v1/virtual/actors", kInspectionRoutes}},
       {"DescribeActor", Unary<&ActorInspector::DescribeActor, AuthorizeInspection>(), allow::kGranted, reading,
        HttpBinding{"GET /api/v1/virtual/describe", kInspectionRoutes}},
-      {"GetActorStatus", Unary<ServeActorStatus, AuthorizeInspection>(), allow::kGranted, polling,
+      {"GetActorStatus", Unary<ServeActorStatus, Authorize>(), allow::kGranted, polling,
        HttpBinding{"GET /api/v1/virtual/status", kInspectionRoutes}},
       {"ReadEvents", Unary<&ActorInspector::ReadEvents, AuthorizeInspection>(), allow::kGranted, reading,
        HttpBinding{"GET /api/v1/virtual/events", kInspectionRoutes}},

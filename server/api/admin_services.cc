@@ -153,11 +153,16 @@ ApiService AuthRpcs() {
   return {"troupe.auth.v1.AuthService", ServiceHealth::kWithNode, rows};
 }
 
+void ServeTrace(const ApiCall& call, const tracing::v1::GetTraceRequest& request) {
+  call.backend.traces.GetTrace(request, TimeoutOf(call.rpc->timeout()),
+                               FinishRedacted<tracing::v1::GetTraceResponse>(call));
+}
+
 ApiService TraceRpcs() {
   const RpcMethod operating{.for_operators = true};
   const std::vector<ApiMethod> rows = {
       // Spans name actors and topics, but only to a caller who knows the trace's random ID.
-      {"GetTrace", Unary<&TraceService::GetTrace>(), allow::kMonitor, operating, HttpBinding{"GET /api/v1/trace"}},
+      {"GetTrace", Unary<ServeTrace>(), allow::kMonitor, operating, HttpBinding{"GET /api/v1/trace"}},
       {"ListTraces", Unary<&TraceService::ListTraces>(), allow::kAdmin, operating, HttpBinding{"GET /api/v1/traces"}},
   };
   return {"troupe.tracing.v1.TraceService", ServiceHealth::kWithNode, rows};

@@ -18,6 +18,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
 #include "server/api/api.h"
+#include "server/api/redaction.h"
 
 namespace troupe {
 
@@ -47,6 +48,15 @@ class FinishCall {
   std::shared_ptr<RpcCall> rpc_;
   const RpcMethod* options_;
 };
+
+// The same for a response that has an overload of Redact. It takes the permissions that the caller has at the end.
+template <typename Response>
+Done<Response> FinishRedacted(const ApiCall& call) {
+  return [&access = call.backend.access, rpc = call.rpc, finish = FinishCall(call)](absl::StatusOr<Response> response) {
+    if (response.ok()) Redact(*PermissionsOfCaller(access, *rpc), *response);
+    finish(response);
+  };
+}
 
 // A ScanCaller or WatchCaller that asks for the next message when the client has taken the last one.
 template <typename Caller>

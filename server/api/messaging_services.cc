@@ -13,6 +13,7 @@
 #include "server/api/duplex_method.h"
 #include "server/api/filter_parts.h"
 #include "server/api/handlers.h"
+#include "server/api/redaction.h"
 #include "server/node/node.h"
 #include "troupe/messaging/v1/durable_topics.pb.h"
 #include "troupe/messaging/v1/pubsub.pb.h"
@@ -102,12 +103,23 @@ void ServePublish(const ApiCall& call, const std::string& request) {
   call.backend.node.pubsub().Publish(request, TimeoutOf(call.rpc->timeout()), FinishCall(call));
 }
 
+void ServePublishAcked(const ApiCall& call, const messaging1::PublishAckedRequest& request) {
+  auto done = [finish = FinishCall(call), caller = PermissionsOfCaller(call),
+               topic = request.message().topic()](absl::StatusOr<messaging1::PublishAckedResponse> response) {
+    if (!response.ok()) response = RedactPublishError(*caller, topic, response.status());
+    finish(response);
+  };
+  call.backend.node.pubsub().PublishAcked(request, TimeoutOf(call.rpc->timeout()), std::move(done));
+}
+
 std::unique_ptr<RpcStream> OpenSubscribe(const ApiCall& call) {
   return Duplex(call, call.backend.node.pubsub(), &PubSub::Subscribe);
 }
 
 void ServeSubmit(const ApiCall& call, messaging1::SubmitRequest request) {
-  const auto finish = [rpc = call.rpc](const absl::StatusOr<messaging1::SubmitResponse>& response) {
+  const auto finish = [rpc = call.rpc, caller = PermissionsOfCaller(call),
+                       pool = request.pool()](absl::StatusOr<messaging1::SubmitResponse> response) {
+    if (response.ok()) Redact(*caller, pool, *response);
     rpc->Finish(response.status(), response.ok() ? &*response : nullptr);
   };
   call.rpc->KeepUntilOver(call.backend.node.worker_pools().Submit(std::move(request), call.rpc->timeout(), finish));
@@ -133,10 +145,7 @@ void ServeWatchState(const ApiCall& call, const messaging1::GetStateRequest& req
 ApiService PubSubRpcs() {
   const std::vector<ApiMethod> rows = {
       {"Publish", Filtered<messaging1::PublishRequest, Authorize>({.serve = ServePublish}), allow::kGranted},
-      {"PublishAcked",
-       Unary<&PubSub::PublishAcked, Authorize>(),
-       allow::kGranted,
-       {.kind = RpcMethod::Kind::kLongPoll}},
+      {"PublishAcked", Unary<ServePublishAcked, Authorize>(), allow::kGranted, {.kind = RpcMethod::Kind::kLongPoll}},
       {"Subscribe", Filtered<messaging1::SubscribeRequest, Authorize>({.open = OpenSubscribe}), allow::kGranted,
        RpcMethod{.cut_off = WhenCutOff::kSubscriber}},
       {"ListSubscriptions",

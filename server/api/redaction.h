@@ -11,20 +11,36 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "absl/strings/string_view.h"
+#include "cluster/app/call_error.h"
 #include "server/api/api.h"
+#include "troupe/actor/v1/virtual.pb.h"
 
 namespace troupe {
+namespace messaging::v1 {
+class SubmitResponse;
+}  // namespace messaging::v1
+namespace tracing::v1 {
+class GetTraceResponse;
+}  // namespace tracing::v1
 
 // Never null, and a callback may keep it. Without access control, the caller has all permissions.
-std::shared_ptr<const Permissions> PermissionsOfCaller(const ApiCall& call);
+std::shared_ptr<const Permissions> PermissionsOfCaller(AccessControl& access, const RpcCall& call);
+inline std::shared_ptr<const Permissions> PermissionsOfCaller(const ApiCall& call) {
+  return PermissionsOfCaller(call.backend.access, *call.rpc);
+}
 
 // Stands for a stored error, so that the caller still learns that there is one.
 inline constexpr char kRedactedError[] = "reading this error needs the permission --inspect";
 
-// What any caller may see of a handler's error of which only the code and the whole text are known. That is the text
-// without its causes, or "internal error" for the codes that an uncaught exception gets.
-std::string PublicErrorText(absl::StatusCode code, absl::string_view text);
+// The error of a call to `actor`. A caller that may inspect it gets the whole text, and CallError.public_message.
+absl::Status RedactCallError(const Permissions& caller, const std::string& actor, const absl::Status& error);
+// The error of an acknowledged publish, which may quote a subscriber's error.
+absl::Status RedactPublishError(const Permissions& caller, const std::string& topic, const absl::Status& error);
+
+void Redact(const Permissions& caller, actor::v1::ActorStatus& status);
+void Redact(const Permissions& caller, actor::v1::ListVirtualActorsResponse& page);
+void Redact(const Permissions& caller, tracing::v1::GetTraceResponse& trace);
+void Redact(const Permissions& caller, const std::string& pool, messaging::v1::SubmitResponse& response);
 
 }  // namespace troupe
 

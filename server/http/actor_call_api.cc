@@ -8,6 +8,7 @@
 #include "cluster/app/app_host.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/call_router.h"
+#include "server/api/redaction.h"
 #include "server/http/answers.h"
 #include "server/http/request_options.h"
 #include "server/http/request_trace.h"
@@ -157,7 +158,9 @@ void ActorCallApi::Answer(TroupeNode& node, const FilterContext& context, const 
         Undelivered(CallError::OVERLOADED, absl::StrCat("this node has no room for another HTTP call to ",
                                                         QuotedExcerpt(type), "; retry shortly, or use an SDK")));
   }
-  auto done = [this, type, bytes, respond = std::move(respond)](auto result) {
+  auto done = [this, type, bytes, user = context.principal.user, actor = call->actor(),
+               respond = std::move(respond)](auto result) {
+    if (!result.ok()) result = RedactCallError(user->permissions, actor, result.status());
     respond([this, type, bytes, result = std::move(result)] {
       slots_.Release(type, bytes);
       return result.ok() ? CallAnswer(*result) : CallErrorAnswer(result.status());

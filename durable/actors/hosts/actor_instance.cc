@@ -180,8 +180,8 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
   const absl::Status reply_error = reply.status();
   const size_t max_bytes =
       TypeOfActor(context.self()) == kStatePoolActorType ? kMaxStatePoolReplyBytes : kMaxCallPayloadBytes;
-  durable::CallResult encoded =
-      reply.ok() ? EncodeReply(*call.type, *std::move(reply), as_json, max_bytes) : ApplicationFailure(reply.status());
+  durable::CallResult encoded = reply.ok() ? EncodeReply(*call.type, *std::move(reply), as_json, max_bytes)
+                                           : TurnFailure(reply.status(), /*chosen=*/std::nullopt, context.message_id());
   absl::Status status = encoded.status();
   // The turn is undone, so no actor in the cycle needs a receipt.
   if (durable_ && durable::ErrorOfCall(reply_error).reason() == CallError::CALL_CYCLE) status = reply_error;

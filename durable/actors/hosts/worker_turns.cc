@@ -59,15 +59,21 @@ absl::Status UnknownMethodError(const WorkerType& type, const std::string& actor
                      absl::StrCat(actor, " has no message ", QuotedExcerpt(method), detail));
 }
 
-absl::Status HandlerError(const InvocationResult::Turn& turn) {
-  const bool known = turn.code() > 0 && turn.code() <= static_cast<int>(absl::StatusCode::kUnauthenticated);
-  // A handler may pass on the error of a call that it has made. What that error says about delivery would contradict
-  // the suffix that is appended for this call.
-  absl::string_view text = turn.error();
+// A handler may pass on the error of a call that it has made. What that error says about delivery would contradict the
+// suffix that is appended for this call.
+absl::string_view WithoutDeliverySuffix(absl::string_view text) {
   for (const CallError::Delivery delivery : {CallError::DELIVERED, CallError::NOT_DELIVERED}) {
     absl::ConsumeSuffix(&text, DeliverySuffix(delivery));
   }
-  return ApplicationFailure({known ? static_cast<absl::StatusCode>(turn.code()) : absl::StatusCode::kUnknown, text});
+  return text;
+}
+
+absl::Status HandlerError(const InvocationResult::Turn& turn, const std::string& message_id) {
+  const bool known = turn.code() > 0 && turn.code() <= static_cast<int>(absl::StatusCode::kUnauthenticated);
+  const auto code = known ? static_cast<absl::StatusCode>(turn.code()) : absl::StatusCode::kUnknown;
+  std::optional<absl::string_view> chosen;
+  if (turn.has_public_error()) chosen = WithoutDeliverySuffix(turn.public_error());
+  return TurnFailure({code, WithoutDeliverySuffix(turn.error())}, chosen, message_id);
 }
 
 absl::Status SetWorkerCall(actor::v1::Call& call, InvocationResult::Send& send) {
@@ -196,8 +202,8 @@ absl::Status CheckNoDurableEffects(const InvocationResult::Turn& turn) {
   return absl::OkStatus();
 }
 
-void SetHandlerFailure(const InvocationResult::Turn& turn, pb::TurnResult& result) {
-  *result.mutable_outcome() = OutcomeOf(HandlerError(turn));
+void SetHandlerFailure(const InvocationResult::Turn& turn, const std::string& message_id, pb::TurnResult& result) {
+  *result.mutable_outcome() = OutcomeOf(HandlerError(turn, message_id));
   result.set_undecodable(turn.undecodable());
   result.set_invalid_result(turn.invalid_result());
   if (turn.no_retry()) {
@@ -334,7 +340,7 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
   // A queued message needs a commit even if its method is read-only, because it must leave the inbox.
   result.set_read_only(read_only && batch.turns(index).sequence() == 0);
   if (turn.code() != 0) {
-    SetHandlerFailure(turn, result);
+    SetHandlerFailure(turn, MessageIdOf(batch.actor(), batch.turns(index)), result);
     return result;
   }
 

@@ -12,6 +12,7 @@ KEYS = {
     "secp256k1": "ecparam -name secp256k1 -genkey",
     "p256 explicit": "ecparam -name prime256v1 -param_enc explicit -genkey",
     "rsa": "genrsa 2048",
+    "rsa 1024": "genrsa 1024",
     "rsa pkcs1": "genrsa -traditional 2048",
 }
 NODE = "extendedKeyUsage=serverAuth,clientAuth\nsubjectAltName=IP:127.0.0.1"
@@ -55,6 +56,15 @@ class Certificate:
 
     def issue(self, name, extensions=NODE, **options):
         return Certificate(self.directory, name, self, extensions, **options)
+
+    def revocation_list(self, *revoked: "Certificate", seconds: int = DAY) -> str:
+        """A list by this CA, as PEM, whose next update is due in `seconds`."""
+        self._write("index", "")
+        signer = ["ca", "-config", "config", "-cert", self.path, "-keyfile", self.key_path]
+        for certificate in revoked:
+            self._openssl(*signer, "-revoke", certificate.path)
+        last, due = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + offset)) for offset in (-DAY, seconds))
+        return str(self._openssl(*signer, "-gencrl", "-crl_lastupdate", last, "-crl_nextupdate", due))
 
     def _openssl(self, *arguments):
         done = subprocess.run(["openssl", *arguments], cwd=self.directory, capture_output=True, text=True, check=False)

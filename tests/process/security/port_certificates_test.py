@@ -147,6 +147,107 @@ class ClientCaTest(PortCase):
         self.assert_cannot_join("it does not use TLS")
 
 
+class RevocationTest(PortCase):
+    def append(self, name: str, text: str) -> None:
+        with open(self.file(name, "ca"), "a") as file:
+            file.write(text)
+
+    def assert_revoked(self, address: str, context: ssl.SSLContext) -> None:
+        with self.assertRaisesRegex(ssl.SSLError, "REVOKED"), self.tls_socket(address, context) as connection:
+            connection.recv(1)
+
+    def test_a_list_in_etcds_ca_file_refuses_only_what_it_names_even_when_it_is_overdue(self) -> None:
+        branch, other_ca = self.old_ca.issue("branch", openssl_ca.AUTHORITY), self.new_ca("other")
+        leaked = self.old_ca.issue("host")
+        flags = self.install_port("etcd", ca=self.old_ca)
+        self.append("etcd", self.old_ca.revocation_list(leaked, branch, seconds=-60) + other_ca.pem)
+        self.start_n1(*flags)
+        for certificate in (leaked, branch.issue("host")):
+            self.assert_revoked(self.n1.etcd_address, self.context(self.issuer, certificate))
+        self.await_log(self.n1, "its certificate is revoked by a list in this node's --etcd-tls-ca")
+        for ca in (self.old_ca, other_ca):
+            self.etcd(ca.issue("host")).Put(key=b"a")
+
+    def test_a_list_in_the_nodes_ca_file_is_reloaded_on_every_port(self) -> None:
+        self.start_n1(*self.install_port("etcd"), *self.install_port("http"), node_tls=True)
+        leaked = self.ca.issue("admin", openssl_ca.CLIENT)
+        connected = self.etcd(leaked)
+        connected.Put(key=b"a")
+        self.append("n1", self.ca.revocation_list(leaked))
+        node.wait_until("all ports have reloaded", lambda: self.n1.log().count("reloaded the TLS files") == 3)
+        self.assert_revoked(self.n1.address, self.context(self.ca, leaked))
+        for address in (self.n1.etcd_address, self.n1.http_address):
+            self.assert_revoked(address, self.context(self.issuer, leaked))
+        self.assert_refused(grpc.StatusCode.UNAVAILABLE, connected.Put, key=b"b")
+        self.assertEqual(self.etcd(self.admin).Range(key=b"b").count, 0)
+
+    def test_a_watch_that_is_open_gets_no_event_after_its_certificate_is_revoked(self) -> None:
+        self.start_n1(node_tls=True)
+        leaked = self.ca.issue("admin", openssl_ca.CLIENT)
+        # Unlike a gRPC client, this one sends nothing more, so the node must notice when it sends.
+        connection = http.client.HTTPSConnection(self.n1.etcd_address, timeout=node.DEADLINE,
+                                                 context=self.context(self.ca, leaked))
+        self.addCleanup(connection.close)
+        connection.request("POST", "/v3/watch", json.dumps({"create_request": {"key": "YQ=="}}))
+        events = connection.getresponse()
+        self.assertIn(b"created", events.readline())
+        self.append("n1", self.ca.revocation_list(leaked))
+        self.await_log(self.n1, "reloaded the TLS files")
+        put = ("/v3/kv/put", "POST", json.dumps({"key": "YQ=="}))
+        self.assertEqual(self.https(self.n1.etcd_address, self.context(self.ca, self.admin), *put)[0], 200)
+        self.assertEqual(events.readline(), b"")
+
+    def test_a_damaged_list_is_reported_and_the_previous_one_stays_in_force(self) -> None:
+        leaked = self.old_ca.issue("host")
+        flags = self.install_port("etcd", ca=self.old_ca)
+        self.append("etcd", self.old_ca.revocation_list(leaked))
+        self.start_n1(*flags)
+        self.append("etcd", "-----BEGIN X509 CRL-----\nAAAA\n-----END X509 CRL-----\n")
+        self.await_status("has a damaged revocation list")
+        self.assert_revoked(self.n1.etcd_address, self.context(self.issuer, leaked))
+
+
+class UsageTest(PortCase):
+    # As in Kubernetes' page "Generate Certificates Manually".
+    NO_SIGNATURE = "keyUsage=keyEncipherment,dataEncipherment\nextendedKeyUsage=serverAuth,clientAuth"
+
+    def assert_unfit(self, address: str, context: ssl.SSLContext, cause: str) -> None:
+        with self.assertRaises(ssl.SSLError), self.tls_socket(address, context) as connection:
+            connection.recv(1)
+        self.await_log(self.n1, "failed: " + cause)
+
+    def test_etcds_ca_checks_only_the_extended_key_usage(self) -> None:
+        self.start_n1(*self.install_port("etcd", ca=self.old_ca))
+        address, put = self.n1.etcd_address, ("/v3/kv/put", "POST", json.dumps({"key": "YQ=="}))
+        for extensions in (self.NO_SIGNATURE, "extendedKeyUsage=anyExtendedKeyUsage", "basicConstraints=CA:FALSE"):
+            context = self.context(self.issuer, self.old_ca.issue("host", extensions, key="rsa"))
+            self.assertEqual(self.https(address, context, *put)[0], 200, extensions)
+
+        for_servers = self.old_ca.issue("servers", openssl_ca.AUTHORITY + "\nextendedKeyUsage=serverAuth")
+        no_authority = self.old_ca.issue("host", "basicConstraints=CA:FALSE")
+        for certificate, cause in (
+                (self.old_ca.issue("host", SERVER_ONLY), "its certificate lacks the extended key usage clientAuth"),
+                (for_servers.issue("host"), "an issuer of its certificate lacks the extended key usage clientAuth"),
+                (no_authority.issue("root"), "its certificate is invalid: invalid CA certificate")):
+            self.assert_unfit(address, self.context(self.issuer, certificate), cause)
+
+    def test_a_short_key_is_named_as_the_cause(self) -> None:
+        self.start_n1(*self.install_port("etcd", ca=self.old_ca))
+        weak = self.old_ca.issue("host", key="rsa 1024")
+        context = self.context(self.issuer)
+        context.set_ciphers("DEFAULT:@SECLEVEL=1")
+        context.load_cert_chain(weak.path, weak.key_path)
+        self.assert_unfit(self.n1.etcd_address, context, "its certificate or an issuer has a key that is too short")
+
+    def test_the_nodes_ca_names_the_key_usage_that_is_missing(self) -> None:
+        self.start(self.n1, *self.install("n1", self.ca.issue("n1", self.NO_SIGNATURE, key="rsa")), await_ready=False)
+        self.assertEqual(self.n1.wait(), 1)
+        self.assertIn(self.file("n1", "cert") + " lacks the key usage digitalSignature", self.n1.log())
+        self.start_n1(node_tls=True)
+        context = self.context(self.ca, self.ca.issue("admin", self.NO_SIGNATURE, key="rsa"))
+        self.assert_unfit(self.n1.address, context, "its certificate lacks the key usage digitalSignature")
+
+
 class ServerCertificateTest(PortCase):
     def test_with_the_nodes_tls_the_ports_keep_their_logins_and_do_not_trust_their_issuer(self):
         self.start_n1(*self.install_port("http"), *self.install_port("etcd"), node_tls=True)

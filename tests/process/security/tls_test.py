@@ -203,5 +203,53 @@ class PeerTest(tls_peers.OpenSslTest):
         self.await_log(plaintext, "tried to connect with TLS, but this node has no --tls-cert")
 
 
+class RevokedPeerTest(tls_peers.OpenSslTest):
+    REVOKED = "its certificate is revoked by a list in this node's --tls-ca"
+
+    def revoke_at(self, name: str, certificate: openssl_ca.Certificate) -> None:
+        with open(self.file(name, "ca"), "a") as file:
+            file.write(self.ca.revocation_list(certificate))
+
+    def test_a_node_does_not_connect_to_a_revoked_node_in_any_way(self) -> None:
+        leaked = self.ca.issue("n1")
+        n1 = self.start(self.node("n1"), *self.install("n1", leaked))
+        ways = {"grpc": ["--peer-transport=grpc"], "tcp": ["--peer-transport=tcp"], "poll": ["--bootstrap-expect=3"]}
+        for name, flags in ways.items():
+            flags += self.install(name)
+            self.revoke_at(name, leaked)
+            member = self.node(name)
+            member.address = node.lasting_address()
+            seeds = ",".join([n1.address, member.address, node.lasting_address()])
+            self.start(member, *flags, "--join=" + seeds, await_ready=False)
+            self.await_log(member, "its certificate is revoked")
+        self.assertEqual(n1.members(), {"n1": "ALIVE"})
+
+    def test_a_member_is_cut_off_when_its_certificate_is_revoked(self) -> None:
+        leaked = self.ca.issue("n1")
+        n1 = self.start(self.node("n1"), *self.install("n1", leaked), "--shards=1")
+        # n2 has dialled n1 with gRPC, and n3 with TCP.
+        for name, transport in (("n2", "grpc"), ("n3", "tcp")):
+            self.start(self.node(name), *self.install(name), "--join=" + n1.address, "--peer-transport=" + transport)
+        self.await_copies(n1)
+        others = self.nodes[1:]
+        for each in others:
+            self.revoke_at(each.name, leaked)
+        node.wait_until("n1 is dead for the others", lambda: all(each.members()["n1"] == "DEAD" for each in others))
+        for each in others:
+            self.await_log(each, self.REVOKED)
+            each.kv.Set(kv_pb2.SetRequest(key=b"a"), timeout=node.DEADLINE)
+
+        self.install("n1")
+        node.wait_until("n1 is back", lambda: all(each.members()["n1"] == "ALIVE" for each in others))
+
+    def test_a_node_does_not_start_with_a_revoked_certificate(self) -> None:
+        leaked = self.ca.issue("n1")
+        flags = self.install("n1", leaked)
+        self.revoke_at("n1", leaked)
+        n1 = self.start(self.node("n1"), *flags, await_ready=False)
+        self.assertEqual(n1.wait(), 1)
+        self.assertIn(f"--tls-cert {self.file('n1', 'cert')} is revoked", n1.log())
+
+
 if __name__ == "__main__":
     claims.main()

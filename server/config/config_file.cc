@@ -30,7 +30,8 @@ const char* TypeName(const toml::node& node) {
 
 absl::StatusOr<std::string> ValueOf(std::string_view key, const toml::node& node) {
   if (node.is_string()) return node.as_string()->get();
-  if ((key == "storage" || key == "pin-threads") && node.is_boolean()) return node.as_boolean()->get() ? "on" : "off";
+  const bool is_switch = key == "storage" || key == "pin-threads" || key == "etcd-client-cert-auth";
+  if (is_switch && node.is_boolean()) return node.as_boolean()->get() ? "on" : "off";
   if (key == "replicas" || key == "shards" || key == "bootstrap-expect" || key == "threads") {
     if (node.is_integer()) return absl::StrCat(node.as_integer()->get());
     return Invalid("must be an integer, not ", node.is_floating_point() ? "a float" : TypeName(node));

@@ -85,6 +85,7 @@ const std::vector<SettingInfo>& Settings() {
       {"etcd-tls-cert", "TROUPE_ETCD_TLS_CERT", "FILE", &NodeConfig::etcd_tls_cert},
       {"etcd-tls-key", "TROUPE_ETCD_TLS_KEY", "FILE", &NodeConfig::etcd_tls_key},
       {"etcd-tls-ca", "TROUPE_ETCD_TLS_CA", "FILE", &NodeConfig::etcd_tls_ca},
+      {"etcd-client-cert-auth", "TROUPE_ETCD_CLIENT_CERT_AUTH", "on", &NodeConfig::etcd_client_cert_auth},
       {"http-tls-cert", "TROUPE_HTTP_TLS_CERT", "FILE", &NodeConfig::http_tls_cert},
       {"http-tls-key", "TROUPE_HTTP_TLS_KEY", "FILE", &NodeConfig::http_tls_key},
   };
@@ -169,7 +170,7 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& args) {
       value = arg.substr(equals + 1);
     } else if (i + 1 < args.size() && !absl::StartsWith(args[i + 1], "-")) {
       value = args[++i];
-    } else if (flag == "--pin-threads") {
+    } else if (flag == "--pin-threads" || flag == "--etcd-client-cert-auth") {
       value = "on";
     }
     if (value.empty()) return Invalid(absl::StrCat(flag, ": needs a value: ", flag, "=", example));

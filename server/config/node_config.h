@@ -111,6 +111,8 @@ struct NodeConfig {
   std::string etcd_tls_cert;
   std::string etcd_tls_key;
   std::string etcd_tls_ca;
+  // "on" makes the common name in a certificate from etcd_tls_ca a login, as etcd's --client-cert-auth does.
+  std::string etcd_client_cert_auth = "off";
   std::string http_tls_cert;
   std::string http_tls_key;
 };

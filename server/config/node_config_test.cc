@@ -75,21 +75,21 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
   EXPECT_EQ(parsed->config.data_dir, "flag");
   EXPECT_THAT(
       parsed->origins,
-      ElementsAre(Pair("advertise", "default"), Pair("bootstrap-expect", "default"),
-                  Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"),
-                  Pair("etcd-advertise", "default"), Pair("etcd-listen", "default"), Pair("etcd-tls-ca", "default"),
-                  Pair("etcd-tls-cert", "default"), Pair("etcd-tls-key", "default"), Pair("gossip-period", "default"),
-                  Pair("http", "default"), Pair("http-tls-cert", "default"), Pair("http-tls-key", "default"),
-                  Pair("join", "default"), Pair("keep-cluster", "default"), Pair("listen", "env TROUPE_LISTEN"),
-                  Pair("log-format", "default"), Pair("log-level", "default"), Pair("memory", "default"),
-                  Pair("metrics-listen", "default"), Pair("name", "file a.toml:1"), Pair("otlp-ca", "default"),
-                  Pair("otlp-endpoint", "default"), Pair("otlp-headers-file", "default"),
-                  Pair("peer-transport", "default"), Pair("pin-threads", "default"), Pair("replace-after", "default"),
-                  Pair("replicas", "default"), Pair("shards", "default"), Pair("snapshot-rate", "default"),
-                  Pair("stop-timeout", "default"), Pair("storage", "default"), Pair("suspect-timeout", "default"),
-                  Pair("threads", "default"), Pair("tls-ca", "default"), Pair("tls-cert", "default"),
-                  Pair("tls-key", "default"), Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
-                  Pair("websocket-origins", "default"), Pair("zone", "default")));
+      ElementsAre(
+          Pair("advertise", "default"), Pair("bootstrap-expect", "default"), Pair("data-dir", "flag --data-dir"),
+          Pair("disk-reserve", "default"), Pair("etcd-advertise", "default"), Pair("etcd-client-cert-auth", "default"),
+          Pair("etcd-listen", "default"), Pair("etcd-tls-ca", "default"), Pair("etcd-tls-cert", "default"),
+          Pair("etcd-tls-key", "default"), Pair("gossip-period", "default"), Pair("http", "default"),
+          Pair("http-tls-cert", "default"), Pair("http-tls-key", "default"), Pair("join", "default"),
+          Pair("keep-cluster", "default"), Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"),
+          Pair("log-level", "default"), Pair("memory", "default"), Pair("metrics-listen", "default"),
+          Pair("name", "file a.toml:1"), Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"),
+          Pair("otlp-headers-file", "default"), Pair("peer-transport", "default"), Pair("pin-threads", "default"),
+          Pair("replace-after", "default"), Pair("replicas", "default"), Pair("shards", "default"),
+          Pair("snapshot-rate", "default"), Pair("stop-timeout", "default"), Pair("storage", "default"),
+          Pair("suspect-timeout", "default"), Pair("threads", "default"), Pair("tls-ca", "default"),
+          Pair("tls-cert", "default"), Pair("tls-key", "default"), Pair("tls-mode", "default"),
+          Pair("trace-sample-ratio", "default"), Pair("websocket-origins", "default"), Pair("zone", "default")));
 }
 
 TEST(NodeConfigTest, JoinTakesAListOrATextWithSpaces) {
@@ -137,47 +137,48 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
   EXPECT_THAT(second->config.join, ElementsAre("a:1", "b:2"));
   EXPECT_EQ(second->config.log_level, "error");
   EXPECT_EQ(PrintNodeConfig(*Machine{{{"TROUPE_DATA_DIR", "/srv/a"}}, {}}.Parse({"--name=n1"})),
-            "name = \"n1\"                 # flag --name\n"
-            "listen = \"127.0.0.1:7101\"   # default\n"
-            "advertise = \"\"              # default\n"
-            "join = \"\"                   # default\n"
-            "data-dir = \"/srv/a\"         # env TROUPE_DATA_DIR\n"
-            "http = \"\"                   # default\n"
-            "log-level = \"info\"          # default\n"
-            "log-format = \"text\"         # default\n"
-            "stop-timeout = \"5s\"         # default\n"
-            "disk-reserve = \"auto\"       # default\n"
-            "snapshot-rate = \"64MiB\"     # default\n"
-            "zone = \"\"                   # default\n"
-            "storage = \"on\"              # default\n"
-            "replace-after = \"5m\"        # default\n"
-            "replicas = \"\"               # default\n"
-            "shards = \"\"                 # default\n"
-            "bootstrap-expect = \"\"       # default\n"
-            "tls-cert = \"\"               # default\n"
-            "tls-key = \"\"                # default\n"
-            "tls-ca = \"\"                 # default\n"
-            "tls-mode = \"\"               # default\n"
-            "metrics-listen = \"\"         # default\n"
-            "threads = \"\"                # default\n"
-            "memory = \"\"                 # default\n"
-            "websocket-origins = \"\"      # default\n"
-            "otlp-endpoint = \"\"          # default\n"
-            "otlp-ca = \"\"                # default\n"
-            "otlp-headers-file = \"\"      # default\n"
-            "trace-sample-ratio = \"0\"    # default\n"
-            "gossip-period = \"500ms\"     # default\n"
-            "suspect-timeout = \"\"        # default\n"
-            "pin-threads = \"off\"         # default\n"
-            "etcd-listen = \"\"            # default\n"
-            "peer-transport = \"grpc\"     # default\n"
-            "keep-cluster = \"\"           # default\n"
-            "etcd-advertise = \"\"         # default\n"
-            "etcd-tls-cert = \"\"          # default\n"
-            "etcd-tls-key = \"\"           # default\n"
-            "etcd-tls-ca = \"\"            # default\n"
-            "http-tls-cert = \"\"          # default\n"
-            "http-tls-key = \"\"           # default\n");
+            "name = \"n1\"                     # flag --name\n"
+            "listen = \"127.0.0.1:7101\"       # default\n"
+            "advertise = \"\"                  # default\n"
+            "join = \"\"                       # default\n"
+            "data-dir = \"/srv/a\"             # env TROUPE_DATA_DIR\n"
+            "http = \"\"                       # default\n"
+            "log-level = \"info\"              # default\n"
+            "log-format = \"text\"             # default\n"
+            "stop-timeout = \"5s\"             # default\n"
+            "disk-reserve = \"auto\"           # default\n"
+            "snapshot-rate = \"64MiB\"         # default\n"
+            "zone = \"\"                       # default\n"
+            "storage = \"on\"                  # default\n"
+            "replace-after = \"5m\"            # default\n"
+            "replicas = \"\"                   # default\n"
+            "shards = \"\"                     # default\n"
+            "bootstrap-expect = \"\"           # default\n"
+            "tls-cert = \"\"                   # default\n"
+            "tls-key = \"\"                    # default\n"
+            "tls-ca = \"\"                     # default\n"
+            "tls-mode = \"\"                   # default\n"
+            "metrics-listen = \"\"             # default\n"
+            "threads = \"\"                    # default\n"
+            "memory = \"\"                     # default\n"
+            "websocket-origins = \"\"          # default\n"
+            "otlp-endpoint = \"\"              # default\n"
+            "otlp-ca = \"\"                    # default\n"
+            "otlp-headers-file = \"\"          # default\n"
+            "trace-sample-ratio = \"0\"        # default\n"
+            "gossip-period = \"500ms\"         # default\n"
+            "suspect-timeout = \"\"            # default\n"
+            "pin-threads = \"off\"             # default\n"
+            "etcd-listen = \"\"                # default\n"
+            "peer-transport = \"grpc\"         # default\n"
+            "keep-cluster = \"\"               # default\n"
+            "etcd-advertise = \"\"             # default\n"
+            "etcd-tls-cert = \"\"              # default\n"
+            "etcd-tls-key = \"\"               # default\n"
+            "etcd-tls-ca = \"\"                # default\n"
+            "etcd-client-cert-auth = \"off\"   # default\n"
+            "http-tls-cert = \"\"              # default\n"
+            "http-tls-key = \"\"               # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -445,7 +446,7 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
             "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
             "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio, gossip-period, "
             "suspect-timeout, pin-threads, etcd-listen, peer-transport, keep-cluster, etcd-advertise, "
-            "etcd-tls-cert, etcd-tls-key, etcd-tls-ca, http-tls-cert, http-tls-key");
+            "etcd-tls-cert, etcd-tls-key, etcd-tls-ca, etcd-client-cert-auth, http-tls-cert, http-tls-key");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

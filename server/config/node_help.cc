@@ -60,7 +60,7 @@ More flags
                               --bootstrap-expect --keep-cluster
   --help=security             TLS and access from other machines:
                               --tls-cert --tls-key --tls-ca --tls-mode
-                              --etcd-tls-cert --etcd-tls-key --etcd-tls-ca
+                              --etcd-tls-cert --etcd-tls-key --etcd-tls-ca --etcd-client-cert-auth
                               --http-tls-cert --http-tls-key
                               --metrics-listen --websocket-origins
   --help=tracing              exporting traces to OpenTelemetry:
@@ -143,6 +143,8 @@ A certificate for one client port, from any issuer
   --etcd-tls-cert=FILE        the certificate of --etcd-listen, which then refuses plaintext
   --etcd-tls-key=FILE         its private key
   --etcd-tls-ca=FILE          the CAs from which every client of that port needs a certificate
+  --etcd-client-cert-auth=on  such a certificate logs in as the user that its common name names,
+                              without a password, as with etcd's --client-cert-auth (default off)
   --http-tls-cert=FILE        the certificate of --http, such as a public one for browsers
   --http-tls-key=FILE         its private key
 

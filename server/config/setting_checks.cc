@@ -105,7 +105,8 @@ bool IsNumberUpTo(const std::string& text, uint32_t max) {
 
 // Returns what is wrong with the value of a setting from --help=cluster, or nothing.
 std::optional<std::string> ClusterSettingError(const std::string& name, const std::string& value) {
-  if (name == "storage" && value != "on" && value != "off") return "is neither on nor off";
+  const bool is_switch = name == "storage" || name == "etcd-client-cert-auth";
+  if (is_switch && value != "on" && value != "off") return "is neither on nor off";
   if (name == "replace-after" && !ParseReplaceAfter(value).has_value()) {
     return "is neither a duration from 1s to 720h nor off";
   }
@@ -268,6 +269,10 @@ absl::Status CheckPortTlsCombination(const GivenSettings& settings) {
     if (settings.at(name).value.empty() || !settings.at(needed).value.empty()) continue;
     return absl::InvalidArgumentError(
         absl::StrCat(settings.at(name).place, ": also needs --", needed, "; see --help=security"));
+  }
+  if (const GivenSetting& logins = settings.at("etcd-client-cert-auth");
+      logins.value == "on" && settings.at("etcd-tls-ca").value.empty()) {
+    return absl::InvalidArgumentError(logins.place + ": also needs --etcd-tls-ca; see --help=security");
   }
   return absl::OkStatus();
 }

@@ -64,7 +64,7 @@ std::string NormalizeValue(std::string_view setting, std::string value) {
   if (setting == "websocket-origins" || setting == "peer-transport" || setting == "shards") return lower;
   if (setting == "disk-reserve" && lower == "auto") return lower;
   if (setting == "log-format" || setting == "tls-mode" || (setting == "http" && lower == "off")) return lower;
-  if (setting == "storage" || setting == "pin-threads")
+  if (setting == "storage" || setting == "pin-threads" || setting == "etcd-client-cert-auth")
     return lower == "true" ? "on" : lower == "false" ? "off" : lower;
   // 100Mb/s means bits, and stays an error.
   if (setting == "snapshot-rate" && !value.ends_with("b/s")) return std::string(absl::StripSuffix(value, "/s"));

@@ -100,6 +100,7 @@ class FlagTest(ProcessTest):
             ("etcd-tls-cert", "", "default"),
             ("etcd-tls-key", "", "default"),
             ("etcd-tls-ca", "", "default"),
+            ("etcd-client-cert-auth", "off", "default"),
             ("http-tls-cert", "", "default"),
             ("http-tls-key", "", "default"),
         ])

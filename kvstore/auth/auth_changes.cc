@@ -321,6 +321,21 @@ absl::Status RevokeToken(AuthRows& rows, const std::string& id) {
   return absl::OkStatus();
 }
 
+absl::Status RevokeAnyToken(AuthRows& rows, const std::string& id, const std::string& new_id,
+                            uint32_t cluster_version) {
+  for (auto& [name, user] : rows.users) {
+    if (!user.etcd().has_password() || user.etcd().password().token_id() != id) continue;
+    absl::Status storable = RequireVersion(cluster_version, kPasswordTokenRevocationVersion,
+                                           "revoking a token without changing its password");
+    if (!storable.ok()) return storable;
+    internal::v1::PasswordVerifier& password = *user.mutable_etcd()->mutable_password();
+    if (password.first_token_id().empty()) password.set_first_token_id(id);
+    password.set_token_id(new_id);
+    return absl::OkStatus();
+  }
+  return RevokeToken(rows, id);
+}
+
 void PruneExpiredTokens(AuthRows& rows, absl::Time now) {
   int budget = 100;
   std::erase_if(rows.tokens, [&](const auto& entry) { return ExpiryOf(entry.second) <= now && budget-- > 0; });

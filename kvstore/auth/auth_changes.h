@@ -32,6 +32,8 @@ absl::Status DeleteUser(AuthRows& rows, const std::string& name);
 absl::Status CreateToken(AuthRows& rows, const v1::CreateTokenRequest& request, const std::string& token,
                          absl::Time now);
 absl::Status RevokeToken(AuthRows& rows, const std::string& id);
+// Also revokes the token of a password. The next login then gets one with `new_id`.
+absl::Status RevokeAnyToken(AuthRows& rows, const std::string& id, const std::string& new_id, uint32_t cluster_version);
 // Removes up to 100, so that the write stays within the limits of a batch.
 void PruneExpiredTokens(AuthRows& rows, absl::Time now);
 

@@ -39,6 +39,7 @@ v1::User ReportUser(const AuthRows& rows, const std::string& name) {
     user.mutable_etcd()->set_limited(row.etcd().limited());
     user.mutable_etcd()->set_has_password(row.etcd().has_password());
   }
+  if (row.etcd().has_password()) user.add_tokens()->set_id(row.etcd().password().token_id());
   for (const auto& [id, token] : rows.tokens) {
     if (token.user() == name) *user.add_tokens() = ReportToken(rows, id);
   }

@@ -70,15 +70,15 @@ EtcdRights EtcdRightsOf(const AuthRows& rows, const internal::v1::UserRow& user)
                     .readable = KeyRangeSet(std::move(readable)),
                     .writable = KeyRangeSet(std::move(writable)),
                     .no_password = account.no_password()};
-  if (account.has_password()) {
-    const internal::v1::PasswordVerifier& stored = account.password();
-    rights.password =
-        StoredPassword{stored.bcrypt_setting(), stored.token_key(), stored.token_id(), stored.token_sha256()};
-  }
+  if (account.has_password()) rights.password = StoredPasswordOf(account.password());
   return rights;
 }
 
 }  // namespace
+
+StoredPassword StoredPasswordOf(const internal::v1::PasswordVerifier& row) {
+  return {row.bcrypt_setting(), row.token_key(), row.token_id(), row.token_sha256(), row.first_token_id()};
+}
 
 bool IsAuthName(std::string_view name) {
   constexpr size_t kMaxNameBytes = 64;

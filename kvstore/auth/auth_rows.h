@@ -38,6 +38,7 @@ std::string EtcdRoleName(std::string_view keyspace, std::string_view name);
 bool IsEtcdRoleName(std::string_view stored_name);
 bool IsBuiltInRole(std::string_view name);
 absl::Time ExpiryOf(const internal::v1::TokenRow& token);
+StoredPassword StoredPasswordOf(const internal::v1::PasswordVerifier& row);
 
 // Convert between a role's row and its permissions, whose lists are sorted.
 auth::v1::Permissions PermissionsInRow(const internal::v1::RoleRow& role);
@@ -45,6 +46,8 @@ void StorePermissions(const auth::v1::Permissions& permissions, internal::v1::Ro
 
 // From this cluster version on, `call` no longer includes `inspect`, and a grant may cover a single name.
 inline constexpr uint32_t kExactGrantsVersion = 16;
+// From this one on, the token of an etcd password can be revoked while the password stays (password_token.h).
+inline constexpr uint32_t kPasswordTokenRevocationVersion = 16;
 
 struct AuthRows {
   static AuthRows Decode(const std::vector<KeyRecord>& rows);

@@ -272,8 +272,15 @@ void AuthService::CreateToken(const auth::v1::CreateTokenRequest& request, Durat
 void AuthService::RevokeToken(const auth::v1::RevokeTokenRequest& request, Duration timeout,
                               Done<auth::v1::RevokeTokenResponse> done) {
   using Response = auth::v1::RevokeTokenResponse;
-  Submit<Response>([request](AuthRows& rows) { return auth::RevokeToken(rows, request.id()); }, EmptyResponse<Response>,
-                   /*grants=*/false, timeout, std::move(done));
+  const absl::StatusOr<std::string> random = random_(kTokenRandomBytes);
+  if (!random.ok()) return done(random.status());
+  const std::string new_id(TokenIdOf(FormatToken(*random)).value());
+  Submit<Response>(
+      [this, request, new_id](AuthRows& rows) {
+        return auth::RevokeAnyToken(rows, request.id(), new_id, cache_.ClusterVersion());
+      },
+      EmptyResponse<Response>,
+      /*grants=*/false, timeout, std::move(done));
 }
 
 }  // namespace troupe

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "kvstore/auth/password_token.h"
 #include "kvstore/auth/token.h"
 
 namespace troupe {
@@ -109,7 +110,11 @@ absl::StatusOr<TokenGrant> AuthPolicy::FindToken(std::string_view token) const {
         "the token is malformed; use the whole line that `troupe auth token create` printed");
   }
   const auto found = tokens_.find(*id);
-  if (found == tokens_.end() || !TokenHasHash(token, found->second.hash)) {
+  const auto matches = [token](const KnownToken& known) {
+    if (known.grant.from_password) return IsCurrentPasswordToken(*known.grant.user->etcd.password, token);
+    return TokenHasHash(token, known.hash);
+  };
+  if (found == tokens_.end() || !matches(found->second)) {
     return absl::UnauthenticatedError("the token is unknown, revoked or expired; ask an administrator for a new one");
   }
   return found->second.grant;

@@ -63,6 +63,7 @@ struct Permissions {
 // As troupe.internal.v1.PasswordVerifier.
 struct StoredPassword {
   std::string bcrypt_setting, token_key, token_id, token_hash;
+  std::string first_token_id = {};
 };
 
 // What etcd's Auth service has set for a user.

@@ -140,7 +140,8 @@ std::string UserJson(const auth::v1::User& user) {
 
 JsonObject TokenJson(const std::string& user, const auth::v1::Token& token) {
   JsonObject json;
-  json.Text("id", token.id()).Text("user", user).Text("create_time", TimestampText(token.create_time()));
+  json.Text("id", token.id()).Text("user", user);
+  token.has_create_time() ? json.Text("create_time", TimestampText(token.create_time())) : json.Null("create_time");
   return token.has_expire_time() ? json.Text("expire_time", TokenExpiryText(token)) : json.Null("expire_time");
 }
 
@@ -200,10 +201,11 @@ void PrintTokens(Printer& print, const std::vector<auth::v1::User>& users) {
   for (const auth::v1::User& user : users) {
     for (const auth::v1::Token& token : user.tokens()) {
       any = true;
-      AddAuthRow(
-          print, table, TokenJson(user.name(), token).ToString(),
-          {Escaped(token.id()), Escaped(user.name()), TimestampText(token.create_time()), TokenExpiryText(token)},
-          token.has_expire_time() && token.expire_time().seconds() < now ? "(expired)" : nullptr);
+      // The token that a login with etcd's password gives has no such time.
+      const std::string created = token.has_create_time() ? TimestampText(token.create_time()) : "by password";
+      AddAuthRow(print, table, TokenJson(user.name(), token).ToString(),
+                 {Escaped(token.id()), Escaped(user.name()), created, TokenExpiryText(token)},
+                 token.has_expire_time() && token.expire_time().seconds() < now ? "(expired)" : nullptr);
     }
   }
   table.Print(print);

@@ -228,10 +228,8 @@ ResponseHeader EtcdService::LocalHeader(const std::string& keyspace) const {
   return parts_->node.Header(head, /*term=*/0);
 }
 
-std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> EtcdService::Watch(const std::string& keyspace,
-                                                                              bool require_leader,
-                                                                              std::shared_ptr<ClientSink> sink,
-                                                                              WatchPermission may_watch) {
+std::unique_ptr<WatchSession> EtcdService::Watch(const std::string& keyspace, bool require_leader,
+                                                 std::shared_ptr<ClientSink> sink, WatchPermission may_watch) {
   parts_->watches.strand->Start(parts_->system);
   return WatchMultiplexer::Open(parts_->watches, keyspace, require_leader, std::move(sink), std::move(may_watch));
 }

@@ -46,8 +46,15 @@ struct KeyspaceCaller {
   std::shared_ptr<const KeyRangeSet> lease_keys;
 };
 
-// Says whether the stream's caller may read a range. It is called within Receive, for each new watch.
+// Says whether the stream's caller may read a range. It is called on the service's threads, also after the session has
+// been destroyed. Null permits all.
 using WatchPermission = std::function<bool(const KeyBounds&)>;
+
+class WatchSession : public ClientSession<etcdserverpb::WatchRequest> {
+ public:
+  // Replaces the permission, and cancels the watches that it denies. Any thread may call it.
+  virtual void SetPermission(WatchPermission may_watch) = 0;
+};
 
 // What this node serves now, over all keyspaces.
 struct EtcdCounters {
@@ -104,9 +111,8 @@ class EtcdService {
 
   // Opens a stream, which sends serialized WatchResponses until the session is destroyed, also after a half-close. With
   // `require_leader`, it ends with "no leader" after 5 s without one. A watch that is not permitted is cancelled.
-  std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> Watch(const std::string& keyspace, bool require_leader,
-                                                                   std::shared_ptr<ClientSink> sink,
-                                                                   WatchPermission may_watch = nullptr);
+  std::unique_ptr<WatchSession> Watch(const std::string& keyspace, bool require_leader,
+                                      std::shared_ptr<ClientSink> sink, WatchPermission may_watch = nullptr);
 
   // Sends the keyspace as serialized SnapshotResponses, and finishes the sink. Releasing the result cancels that.
   std::shared_ptr<void> Snapshot(const std::string& keyspace, std::shared_ptr<ClientSink> sink);

@@ -53,14 +53,10 @@ int64_t HeaderRevision(const EventCursor& cursor, const EventWindow::Selection& 
 }  // namespace
 
 // The side of the stream that the server calls, outside the strand. It touches the stream only through posted work.
-class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::WatchRequest> {
+class WatchMultiplexer::Session final : public WatchSession {
  public:
-  Session(WatchContext& context, const std::string& keyspace, std::shared_ptr<WatchMultiplexer> stream,
-          WatchPermission may_watch)
-      : strand_(context.strand),
-        shared_memory_(context.requests),
-        may_watch_(std::move(may_watch)),
-        stream_(std::move(stream)) {
+  Session(WatchContext& context, const std::string& keyspace, std::shared_ptr<WatchMultiplexer> stream)
+      : strand_(context.strand), shared_memory_(context.requests), stream_(std::move(stream)) {
     strand_->Post([stream = stream_, keyspace] {
       ++stream->context_.streams;
       stream->feed_ = &KeyspaceFeed::Join(stream->context_, keyspace, stream);
@@ -89,16 +85,16 @@ class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::Watch
       strand_->Post([stream = stream_] { stream->Finish(kTooManyRequests()); });
       return;
     }
-    const bool denied =
-        request.has_create_request() && may_watch_ != nullptr && !may_watch_(WatchedKeys(request.create_request()));
-    strand_->Post([stream = stream_, request = std::move(request), memory = std::move(memory), denied]() mutable {
+    strand_->Post([stream = stream_, request = std::move(request), memory = std::move(memory)]() mutable {
       if (stream->stopped_) return;
-      stream->requests_.push_back({.message = std::move(request),
-                                   .memory = std::move(memory),
-                                   .ticket = stream->feed_->Synchronize(),
-                                   .denied = denied});
+      stream->requests_.push_back(
+          {.message = std::move(request), .memory = std::move(memory), .ticket = stream->feed_->Synchronize()});
       stream->feed_->Notify(*stream);
     });
+  }
+
+  void SetPermission(WatchPermission may_watch) override {
+    strand_->Post([stream = stream_, may_watch = std::move(may_watch)] { stream->SetPermission(may_watch); });
   }
 
   // The watches go on after the client has closed its side of the stream.
@@ -108,29 +104,39 @@ class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::Watch
   const std::shared_ptr<WatchStrand> strand_;
   const ReadBudget shared_memory_;
   const ReadBudget own_memory_{kOwnRequestBytes};
-  const WatchPermission may_watch_;
   std::shared_ptr<WatchMultiplexer> stream_;
   bool refused_ = false;  // set when a request finds no memory; all later ones are ignored
 };
 
-std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> WatchMultiplexer::Open(WatchContext& context,
-                                                                                  const std::string& keyspace,
-                                                                                  bool require_leader,
-                                                                                  std::shared_ptr<ClientSink> sink,
-                                                                                  WatchPermission may_watch) {
-  auto stream = std::make_shared<WatchMultiplexer>(context, require_leader, std::move(sink));
-  return std::make_unique<Session>(context, keyspace, std::move(stream), std::move(may_watch));
+std::unique_ptr<WatchSession> WatchMultiplexer::Open(WatchContext& context, const std::string& keyspace,
+                                                     bool require_leader, std::shared_ptr<ClientSink> sink,
+                                                     WatchPermission may_watch) {
+  auto stream = std::make_shared<WatchMultiplexer>(context, require_leader, std::move(sink), std::move(may_watch));
+  return std::make_unique<Session>(context, keyspace, std::move(stream));
 }
 
-WatchMultiplexer::WatchMultiplexer(WatchContext& context, bool require_leader, std::shared_ptr<ClientSink> sink)
+WatchMultiplexer::WatchMultiplexer(WatchContext& context, bool require_leader, std::shared_ptr<ClientSink> sink,
+                                   WatchPermission may_watch)
     : context_(context),
       id_(++context.last_stream_id),
       require_leader_(require_leader),
+      may_watch_(std::move(may_watch)),
       output_(std::move(sink), context.rounds) {}
+
+void WatchMultiplexer::SetPermission(WatchPermission may_watch) {
+  may_watch_ = std::move(may_watch);
+  for (const auto& [id, cursor] : cursors_) {
+    if (cursor->canceled || MayWatch(cursor->filter.keys)) continue;
+    // A delivery may have stopped in the middle of a response, which must be completed. ReportDenied follows it.
+    if (!delivery_.has_value() || cursor != run_.cursor) Retire(*cursor);
+    denied_.push_back(cursor);
+  }
+  if (!denied_.empty()) Pump();
+}
 
 void WatchMultiplexer::Answer(Request& request) {
   if (request.message.has_create_request()) {
-    Create(std::move(*request.message.mutable_create_request()), request.denied);
+    Create(std::move(*request.message.mutable_create_request()));
   } else if (request.message.has_cancel_request()) {
     Cancel(request.message.cancel_request().watch_id());
   } else if (request.message.has_progress_request()) {
@@ -138,7 +144,7 @@ void WatchMultiplexer::Answer(Request& request) {
   }
 }
 
-void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, bool denied) {
+void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request) {
   // FetchPage passes this key to the leader, which would take an empty one for all keys, and ignore `range_end`.
   if (request.key().empty()) request.set_key(std::string(1, '\0'));
   const int64_t now = feed_->revision();
@@ -150,7 +156,7 @@ void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, bool den
   // As in etcd, a refused watch is reported as both created and canceled, and the stream goes on.
   etcdserverpb::WatchResponse response = Response(kNoWatchId, now);
   response.set_created(true);
-  if (std::string reason = ReasonToRefuse(request, filter.keys, denied, registration); !reason.empty()) {
+  if (std::string reason = ReasonToRefuse(request, filter.keys, registration); !reason.empty()) {
     response.set_cancel_reason(std::move(reason));
     response.set_canceled(true);
     output_.Send(std::move(response));
@@ -170,9 +176,9 @@ void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, bool den
 }
 
 std::string WatchMultiplexer::ReasonToRefuse(const etcdserverpb::WatchCreateRequest& request, const KeyBounds& keys,
-                                             bool denied, const ReadReservation& registration) const {
+                                             const ReadReservation& registration) const {
   if (request.start_revision() < 0) return std::string(kCompacted().message());
-  if (denied) return kWatchDeniedReason;
+  if (!MayWatch(keys)) return kWatchDeniedReason;
   if (!keys.EndsAfter(keys.begin)) return "mvcc: watcher range is empty";
   if (request.watch_id() != 0 && cursors_.contains(request.watch_id())) {
     return "mvcc: duplicate watch ID provided on the WatchStream";
@@ -232,6 +238,7 @@ void WatchMultiplexer::Stop() {
   stopped_ = true;
   for (const auto& [id, cursor] : std::exchange(cursors_, {})) Retire(*cursor);
   requests_.clear();
+  denied_.clear();
   fetch_ = nullptr;
 }
 
@@ -302,7 +309,7 @@ void WatchMultiplexer::Pump() {
   }
   const bool must_be_read = output_.EndRound();
   // The cursors that are left need the room of what was sent.
-  if (must_be_read || !ready_.empty()) return PumpWhenRead();
+  if (must_be_read || !ready_.empty() || !denied_.empty()) return PumpWhenRead();
   FetchNext();
   // These wait for the feed to advance, and it pumps only the streams that have asked for it.
   if (!requests_.empty() || !ahead_.empty()) feed_->Notify(*this);
@@ -322,8 +329,12 @@ void WatchMultiplexer::PumpWhenRead() {
 }
 
 bool WatchMultiplexer::Step() {
-  // A progress response promises that no event up to its revision will follow, so it waits for all watches.
-  if (progress_requests_ > 0 && AllCaughtUp()) {
+  // This comes first, so that a denied watch gets no further events, and no progress response seems to speak for it.
+  if (!denied_.empty()) {
+    ReportDenied(denied_.front());
+    denied_.pop_front();
+  } else if (progress_requests_ > 0 && AllCaughtUp()) {
+    // A progress response promises that no event up to its revision will follow, so it waits for all watches.
     SendProgress();
   } else if (!requests_.empty() && feed_->IsConfirmed(requests_.front().ticket)) {
     Answer(requests_.front());
@@ -377,6 +388,16 @@ void WatchMultiplexer::CancelAsCompacted(EventCursor& cursor) {
   response.set_compact_revision(cursor.compact_revision);
   output_.Send(std::move(response));
   Retire(cursor);
+}
+
+void WatchMultiplexer::ReportDenied(const Cursor& cursor) {
+  Retire(*cursor);
+  // A cursor is listed twice if the permission has changed twice during its delivery.
+  if (cursors_.erase(cursor->id) == 0) return;
+  etcdserverpb::WatchResponse response = Response(cursor->id, /*revision=*/0);
+  response.set_canceled(true);
+  response.set_cancel_reason(kWatchDeniedReason);
+  output_.Send(std::move(response));
 }
 
 void WatchMultiplexer::SendProgressIfDue(EventCursor& cursor) {

@@ -31,12 +31,10 @@ namespace troupe::etcd {
 // Except for Open, it is used only in the WatchStrand.
 class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
  public:
-  static std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> Open(WatchContext& context,
-                                                                         const std::string& keyspace,
-                                                                         bool require_leader,
-                                                                         std::shared_ptr<ClientSink> sink,
-                                                                         WatchPermission may_watch);
-  WatchMultiplexer(WatchContext& context, bool require_leader, std::shared_ptr<ClientSink> sink);
+  static std::unique_ptr<WatchSession> Open(WatchContext& context, const std::string& keyspace, bool require_leader,
+                                            std::shared_ptr<ClientSink> sink, WatchPermission may_watch);
+  WatchMultiplexer(WatchContext& context, bool require_leader, std::shared_ptr<ClientSink> sink,
+                   WatchPermission may_watch);
 
   uint64_t id() const { return id_; }
 
@@ -63,8 +61,6 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
     ReadReservation memory;
     // The answer waits until the feed confirms this ticket, so that it reflects all writes before the request.
     uint64_t ticket;
-    // A denied watch waits for its turn too, because clients match the responses to their requests by order.
-    bool denied;
   };
   // Gets a cursor the memory for its next revision, and the events too unless the feed has them.
   struct Fetch {
@@ -80,10 +76,12 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
     size_t events = 0;
   };
 
+  void SetPermission(WatchPermission may_watch);
+  bool MayWatch(const KeyBounds& keys) const { return may_watch_ == nullptr || may_watch_(keys); }
   void Answer(Request& request);
-  void Create(etcdserverpb::WatchCreateRequest request, bool denied);
+  void Create(etcdserverpb::WatchCreateRequest request);
   // Empty if the watch can be created. `registration` is null if there is no memory for it.
-  std::string ReasonToRefuse(const etcdserverpb::WatchCreateRequest& request, const KeyBounds& keys, bool denied,
+  std::string ReasonToRefuse(const etcdserverpb::WatchCreateRequest& request, const KeyBounds& keys,
                              const ReadReservation& registration) const;
   int64_t AssignWatchId();
   void StartCursor(EventCursor& cursor);
@@ -104,6 +102,7 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   // Gives the first cursor of `ready_` its turn. Returns false if it must stay there until the client has read more.
   bool Serve(const Cursor& cursor);
   void CancelAsCompacted(EventCursor& cursor);
+  void ReportDenied(const Cursor& cursor);
   void SendProgressIfDue(EventCursor& cursor);
   // For a cursor whose events only the leader has.
   void CatchUp(const Cursor& cursor);
@@ -127,6 +126,7 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   WatchContext& context_;
   const uint64_t id_;
   const bool require_leader_;
+  WatchPermission may_watch_;
   // Set by the session's first work in the strand. The feed lives until the session's last work has left it.
   KeyspaceFeed* feed_ = nullptr;
   ReadReservation registration_;  // the memory of the stream itself
@@ -140,6 +140,9 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   // By watch ID, until the client cancels the watch or the stream stops.
   std::map<int64_t, Cursor> cursors_;
   int64_t next_watch_id_ = 0;  // where the search for a free ID begins, if the client chooses none
+
+  // Retired because the caller has lost their keys. Each stays in `cursors_` until the client has been told.
+  std::list<Cursor> denied_;
 
   // A cursor that is `queued` and not canceled is in one of these three lists, or in the fetch or the delivery.
   std::list<Cursor> ready_;   // they wait for their turn in Pump

@@ -66,13 +66,14 @@ class UserChange : public std::enable_shared_from_this<UserChange> {
   }
 
   // As in etcd, the request may have a bcrypt hash in base64 instead of a password. With neither, the user gets none.
-  void SubmitWithPassword(const std::string& password, const std::string& hash_in_base64) {
+  void SubmitWithPassword(const std::string& user, const std::string& password, const std::string& hash_in_base64) {
     // etcd passes this text on from Go's bcrypt.
     if (password.size() > kMaxPasswordBytes)
       return Refuse(absl::UnknownError("bcrypt: password length exceeds 72 bytes"));
     if (password.find('\0') != std::string::npos) return Refuse(kInvalidAuthManagement());
     if (!password.empty())
-      return passwords_.Hash(password, std::bind_front(&UserChange::SubmitWithHash, shared_from_this()));
+      return passwords_.Hash(password, CurrentPasswordOf(user),
+                             std::bind_front(&UserChange::SubmitWithHash, shared_from_this()));
     if (hash_in_base64.empty()) return Submit();
     std::string hash;
     if (!absl::Base64Unescape(hash_in_base64, &hash) || !IsUsableBcryptHash(hash))
@@ -83,11 +84,21 @@ class UserChange : public std::enable_shared_from_this<UserChange> {
  private:
   Instant Now() const { return backend_.node.system().executor().Now(); }
 
+  // If the cached policy is outdated, the password merely gets a new token.
+  std::optional<StoredPassword> CurrentPasswordOf(const std::string& name) const {
+    const std::shared_ptr<const AuthPolicy> policy = backend_.node.auth().policy().Latest();
+    const std::shared_ptr<const AuthUser> user = policy == nullptr ? nullptr : policy->FindUser(name);
+    // The time of the answer must not tell a root whether it has guessed the password of another keyspace's user.
+    if (user == nullptr || user->keyspace != context_.keyspace) return std::nullopt;
+    return user->etcd.password;
+  }
+
   void SubmitWithHash(const absl::StatusOr<std::string>& hash) {
     if (!hash.ok()) return Refuse(hash.status());
     absl::StatusOr<internal::v1::PasswordVerifier> verifier = NewVerifier(*hash, SecureRandomBytes);
     if (!verifier.ok()) return Refuse(verifier.status());
     context_.password = *std::move(verifier);
+    context_.bcrypt_hash = *hash;
     Submit();
   }
 
@@ -135,7 +146,7 @@ void ServeChangeWithPassword(const EtcdCall& call, const std::string& bytes) {
   // They leave the request before it is summarized for the audit log.
   const std::string password = std::exchange(*request.mutable_password(), "");
   const std::string hash = std::exchange(*request.mutable_hashedpassword(), "");
-  NewUserChange(call, request)->SubmitWithPassword(password, hash);
+  NewUserChange(call, request)->SubmitWithPassword(request.name(), password, hash);
 }
 
 template <typename Request>

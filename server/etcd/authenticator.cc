@@ -6,6 +6,7 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
 #include "kvstore/etcd/users/password.h"
+#include "kvstore/etcd/users/user_changes.h"
 
 namespace troupe::etcd {
 namespace {
@@ -19,22 +20,35 @@ absl::Status UserHasNoPassword() {
 // credentials between `user add root` and `user grant-role root root`, so the user's missing roles must not count yet.
 bool ActsAsAnonymousWhileOpen(const AuthUser& user) { return user.etcd.limited && user.keyspace == kDefaultKeyspace; }
 
+// A port that listens on [::] sees IPv4 callers under mapped addresses.
+bool IsOnLoopback(const RemotePeer& peer) {
+  return peer.address == "::1" || peer.address.starts_with("127.") || peer.address.starts_with("::ffff:127.");
+}
+
+constexpr char kOnlyLoopback[] =
+    "until authentication is enabled, etcd's port serves only callers on loopback; run `etcdctl auth enable` on a "
+    "node's machine, or start the node with --tls-mode=off to admit anybody";
+constexpr char kNameIsNoLogin[] =
+    "the name in a certificate from --etcd-tls-ca is a login only if the node has --etcd-client-cert-auth; start the "
+    "node with that flag, or log in with a password";
+
 }  // namespace
 
 absl::Status Authenticator::CheckConnection(std::string_view operation, const RemotePeer& peer) const {
-  if (!peer.tls && (tls_required() || tls_ != PortTls::kOfNode)) return RefusePlaintext(operation, peer);
-  if (tls_ != PortTls::kOwnCa || peer.certificate.has_value()) return absl::OkStatus();
-  absl::Status refusal =
-      absl::UnauthenticatedError("this port requires a client certificate from the CA of --etcd-tls-ca");
+  if (!peer.tls && (tls_required() || trust_.tls != PortTls::kOfNode)) return RefusePlaintext(operation, peer);
+  if (trust_.tls != PortTls::kOwnCa || peer.certificate.has_value()) return absl::OkStatus();
+  return Refuse(operation, peer, "this port requires a client certificate from the CA of --etcd-tls-ca");
+}
+
+absl::Status Authenticator::Refuse(std::string_view operation, const RemotePeer& peer, std::string_view reason) const {
+  absl::Status refusal = absl::UnauthenticatedError(std::string(reason));
   access_.RecordDenial(UnidentifiedCaller(peer), operation, refusal);
   return refusal;
 }
 
 absl::Status Authenticator::RefusePlaintext(std::string_view operation, const RemotePeer& peer) const {
-  absl::Status refusal = absl::UnauthenticatedError(
-      "this request requires TLS, and the connection is plaintext; use an https:// endpoint");
-  access_.RecordDenial(UnidentifiedCaller(peer), operation, refusal);
-  return refusal;
+  return Refuse(operation, peer,
+                "this request requires TLS, and the connection is plaintext; use an https:// endpoint");
 }
 
 absl::StatusOr<std::shared_ptr<const AuthPolicy>> Authenticator::PolicyIfOpen() const {
@@ -59,7 +73,13 @@ absl::StatusOr<Principal> Authenticator::Identify(std::string_view operation, co
   const absl::StatusOr<std::shared_ptr<const AuthPolicy>> open = PolicyIfOpen();
   if (!open.ok()) return open.status();
   const bool is_open = *open != nullptr;
-  if (is_open && !CountsOnOpenPort(**open, peer, token)) return TrustedAnonymousCaller(peer);
+  if (is_open && !CountsOnOpenPort(**open, peer, token)) {
+    if (!MayBeAnonymous(peer)) return Refuse(operation, peer, kOnlyLoopback);
+    return TrustedAnonymousCaller(peer);
+  }
+  // The certificate names a user whose keyspace or rights differ from an anonymous caller's. Ignoring the name would
+  // silently send its writes to the default keyspace.
+  if (is_open && token.empty() && !HasCertificateLogin(peer)) return Refuse(operation, peer, kNameIsNoLogin);
   if (is_open && !peer.tls && access_.mode() == TlsMode::kTransitional) {
     // The move to TLS must not invite native tokens in plaintext. Those of passwords were sent so before it.
     const absl::StatusOr<TokenGrant> grant = (*open)->FindToken(token);
@@ -68,30 +88,41 @@ absl::StatusOr<Principal> Authenticator::Identify(std::string_view operation, co
 
   Principal principal = UnidentifiedCaller(peer);
   absl::Status status = Authenticate(peer, token, principal);
-  if (status.ok())
-    return is_open && ActsAsAnonymousWhileOpen(*principal.user) ? TrustedAnonymousCaller(peer) : principal;
+  if (status.ok()) {
+    const bool anonymous = is_open && ActsAsAnonymousWhileOpen(*principal.user) && MayBeAnonymous(peer);
+    return anonymous ? TrustedAnonymousCaller(peer) : principal;
+  }
   if (absl::IsUnavailable(status)) return status;
   access_.RecordDenial(principal, operation, status);
   if (!token.empty()) return kInvalidAuthToken();
-  return peer.certificate.has_value() ? kPermissionDenied() : kUserNameEmpty();
+  // Only the latter makes Go's client log in.
+  return HasCertificateLogin(peer) ? kPermissionDenied() : kUserNameEmpty();
+}
+
+bool Authenticator::MayBeAnonymous(const RemotePeer& peer) const {
+  // With its own CA, the port has already demanded a certificate.
+  return trust_.admits_strangers || trust_.tls == PortTls::kOwnCa || IsOnLoopback(peer);
+}
+
+bool Authenticator::HasCertificateLogin(const RemotePeer& peer) const {
+  return peer.certificate.has_value() && (trust_.tls != PortTls::kOwnCa || trust_.client_cert_auth);
 }
 
 bool Authenticator::CountsOnOpenPort(const AuthPolicy& policy, const RemotePeer& peer, std::string_view token) const {
   if (token.empty()) {
-    return peer.certificate.has_value() && CertificateMayName(policy.FindUser(peer.certificate->common_name).get());
+    if (!peer.certificate.has_value()) return false;
+    const std::shared_ptr<const AuthUser> user = policy.FindUser(peer.certificate->common_name);
+    return CertificateMayName(user.get()) && (HasCertificateLogin(peer) || !ActsAsAnonymousWhileOpen(*user));
   }
-  if (access_.mode() != TlsMode::kOff) return true;
-  // Without the nodes' TLS, native users are not enforced, and clients may still send the tokens of their old etcd.
-  if (!TokenIdOf(token).has_value()) return false;
-  // A revoked token counts too, so that its client is refused and logs in again.
-  const absl::StatusOr<TokenGrant> grant = policy.FindToken(token);
-  return !grant.ok() || grant->from_password;
+  // Without the nodes' TLS, clients may still send the tokens of their old etcd. Any token of Troupe counts, also a
+  // revoked one, so that its client is refused and logs in again.
+  return access_.mode() != TlsMode::kOff || TokenIdOf(token).has_value();
 }
 
 bool Authenticator::CertificateMayName(const AuthUser* user) const {
   if (user == nullptr) return false;
   // That CA is not the cluster's, so whoever runs it must not be able to become an administrator.
-  return tls_ != PortTls::kOwnCa || (user->name != kAdminUser && !user->has_native_roles);
+  return trust_.tls != PortTls::kOwnCa || (user->name != kAdminUser && !user->has_native_roles);
 }
 
 absl::Status Authenticator::Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal) const {
@@ -99,6 +130,7 @@ absl::Status Authenticator::Authenticate(const RemotePeer& peer, std::string_vie
   if (!peer.certificate.has_value()) {
     return absl::UnauthenticatedError("etcd's port requires a password, a token or a user's certificate");
   }
+  if (!HasCertificateLogin(peer)) return absl::UnauthenticatedError(kNameIsNoLogin);
   absl::Status status = access_.AuthenticateCertificate(*peer.certificate, principal);
   if (!status.ok() || CertificateMayName(principal.user.get())) return status;
   return absl::UnauthenticatedError("a certificate from --etcd-tls-ca cannot name a user that has native roles");
@@ -112,11 +144,15 @@ void Authenticator::LogIn(std::string_view operation, const RemotePeer& peer, co
   if (!policy.ok()) return done(policy.status());
   const std::shared_ptr<const AuthUser> user = (*policy)->FindUser(name);
   const bool has_password = user != nullptr && user->etcd.password.has_value();
-  if (is_open && access_.mode() == TlsMode::kOff && (!has_password || user->keyspace == kDefaultKeyspace)) {
-    return done(kAuthNotEnabled());  // the client then goes on without a token
+  const bool sends_token = TokenIdOf(login.password).has_value();
+  if (is_open && access_.mode() == TlsMode::kOff) {
+    // The client then goes on without a token, and so uses the default keyspace.
+    const bool means_default = user == nullptr || KeyspaceOfUser(*user) == kDefaultKeyspace;
+    if (means_default && !sends_token) return done(kAuthNotEnabled());
+  } else if (is_open && !peer.tls && !has_password) {
+    return done(RefusePlaintext(operation, peer));
   }
-  if (is_open && !peer.tls && !has_password) return done(RefusePlaintext(operation, peer));
-  if (TokenIdOf(login.password).has_value()) return done(LogInWithToken(operation, peer, name, login.password));
+  if (sends_token) return done(LogInWithToken(operation, peer, name, login.password));
 
   // An unknown name is kept out of the audit log, since it may be a password that was typed in the wrong place.
   const Principal claimed{.user = user != nullptr ? user : UnidentifiedCaller(peer).user, .address = peer.address};

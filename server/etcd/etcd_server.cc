@@ -115,7 +115,7 @@ void EtcdServer::Impl::Take(AcceptedConnection connection) {
 
 absl::Status EtcdServer::Impl::Serve(const ApiBackend& api, const std::string& advertised) {
   if (absl::Status announced = AnnounceEtcdMember(api.node, advertised); !announced.ok()) return announced;
-  methods_.by_path = guard_.emplace(api, *recipes_, options_.tls_source).Bind();
+  methods_.by_path = guard_.emplace(api, *recipes_, options_.trust, options_.hashing_threads).Bind();
   methods_.admit = std::bind_front(&EtcdGuard::Admit, &*guard_);
   health_.AddTo(methods_.by_path);
   rpc_.emplace(options_.limits, methods_.by_path);

@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "actor/base/time.h"
-#include "server/etcd/port_tls.h"
+#include "server/etcd/port_trust.h"
 #include "server/rpc/rpc_server.h"
 
 namespace troupe {
@@ -25,10 +25,11 @@ namespace etcd {
 
 struct EtcdServerOptions {
   std::shared_ptr<TlsContext> tls;  // null if TLS is off
-  PortTls tls_source = PortTls::kOfNode;
+  PortTrust trust;
   RpcLimits limits;
   size_t http_buffer_bytes = 0;
-  unsigned loops = 1;  // the threads for gRPC connections
+  unsigned loops = 1;       // the threads for gRPC connections
+  int hashing_threads = 1;  // how many of the executor's blocking threads may check passwords
 };
 
 // Call the functions in their order, one at a time. The stop may come without Serve.

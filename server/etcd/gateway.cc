@@ -91,7 +91,7 @@ std::optional<HttpAnswer> JsonGateway::Screen(const HttpRequest& request) const 
   }
   absl::Status status = stopping_ && route->rpc != nullptr ? kNoLeader() : CheckBodyLength(*route, request);
   if (status.ok() && route->rpc != nullptr)
-    status = methods_.admit(route->rpc, request.peer, request.Header("authorization"));
+    status = methods_.admit(route->rpc, request.peer, GatewayCredential(request));
   if (status.ok()) return std::nullopt;
   return Refuse(*route, status);
 }
@@ -111,7 +111,7 @@ std::optional<HttpAnswer> JsonGateway::Start(const HttpRequest& request, const H
     return std::nullopt;
   }
   const uint64_t id = ++last_id_;
-  auto caller = std::make_shared<WebSocketCaller>(ledger_, request.peer, request.Header("authorization"),
+  auto caller = std::make_shared<WebSocketCaller>(ledger_, request.peer, GatewayCredential(request),
                                                   [this, id] { loop_.Post([this, id] { Advance(id); }); });
   auto exchange = std::make_unique<GatewayExchange>(route, std::move(caller), respond, stats_);
   const absl::Status started = exchange->Start(methods_.by_path.at(route.rpc), request);

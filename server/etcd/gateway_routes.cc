@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "server/etcd/version.h"
 #include "server/http/answers.h"
+#include "server/rpc/rpc_call.h"
 #include "server/websocket/json_frames.h"
 #include "support/text.h"
 
@@ -128,6 +129,13 @@ const GatewayRoute* FindGatewayRoute(std::string_view path) {
     if (route.path == canonical) return &route;
   }
   return nullptr;
+}
+
+std::string GatewayCredential(const HttpRequest& request) {
+  // etcd's gateway passes Grpc-Metadata-NAME on as the gRPC header NAME, and Authorization under its own name.
+  const char* authorization =
+      request.headers.contains("authorization") ? "authorization" : "grpc-metadata-authorization";
+  return ChooseCredential(request.Header("grpc-metadata-token"), request.Header(authorization));
 }
 
 HttpAnswer GatewaySuccess(std::string json) { return {200, std::move(json), {{"Content-Type", "application/json"}}}; }

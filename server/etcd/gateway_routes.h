@@ -47,6 +47,9 @@ std::string CanonicalGatewayPath(std::string_view path);
 // Null if there is none.
 const GatewayRoute* FindGatewayRoute(std::string_view path);
 
+// The token that a request carries, in any of its headers; empty if it has none.
+std::string GatewayCredential(const HttpRequest& request);
+
 HttpAnswer GatewaySuccess(std::string json);
 HttpAnswer GatewayFailure(const absl::Status& status);
 HttpAnswer GatewayVersion();

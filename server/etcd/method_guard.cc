@@ -42,20 +42,22 @@ bool MeetsNeeds(AccessControl& access, const Principal& principal, const std::st
   return false;
 }
 
-bool HasLostRange(const AuthUser& before, const AuthUser& now) {
-  if (!now.IsLimitedToRanges()) return false;
-  return !before.IsLimitedToRanges() || !now.etcd.readable.Contains(before.etcd.readable) ||
-         !now.etcd.writable.Contains(before.etcd.writable);
-}
-
-// After UNAVAILABLE, clients open their watches again, and only those in the lost range are then cancelled.
-constexpr EtcdError kRangeLost{absl::StatusCode::kUnavailable, "the user has lost a permission; open the stream again"};
-// Installers set the same password again. After this code, a client logs in again and resumes its watches and locks.
+// Only after UNAVAILABLE do clients open a stream again, for which they log in anew, and resume their watches and
+// locks.
 constexpr EtcdError kLoginRevoked{absl::StatusCode::kUnavailable,
                                   "the token of this password is revoked; log in again"};
+constexpr EtcdError kLoginNeeded{absl::StatusCode::kUnavailable, "this stream now needs a login; open it again"};
 
 bool IsTokenOfPassword(const std::string& authorization, const AuthUser& user) {
   return user.etcd.password.has_value() && TokenIdOf(BearerToken(authorization)) == user.etcd.password->token_id;
+}
+
+// The error for an open stream of `user`, whose caller would now be refused.
+absl::Status EndOfRefusedStream(const absl::Status& refusal, const RpcCall& rpc, const AuthUser& user) {
+  if (absl::IsUnavailable(refusal)) return rpc.requires_leader() ? kNoLeader() : refusal;
+  // Go's client has no token before authentication is enabled, even if it has a password.
+  if (user.name.empty()) return kLoginNeeded();
+  return refusal == kInvalidAuthToken() && IsTokenOfPassword(rpc.authorization(), user) ? kLoginRevoked() : refusal;
 }
 
 }  // namespace
@@ -69,37 +71,38 @@ struct EtcdGuard::Admitted {
 
   const TableRow& row;
   const std::shared_ptr<RpcCall> rpc;
+  // Both are constant once the stream is tracked. A bidirectional stream has a service, which checks the keys of its
+  // messages itself. Any other call has the needs of its one request.
+  std::unique_ptr<EtcdStream> service;
+  KeyNeeds needs;
   std::atomic<bool> ended = false;
   Mutex mutex;
   std::shared_ptr<const AuthUser> user TROUPE_GUARDED_BY(mutex);  // as of the last check
 };
 
-// Passes nothing on once the guard has ended the stream. `service` is null if it did so at the start.
+// Passes nothing on once the guard has ended the stream.
 class EtcdGuard::Stream final : public RpcStream {
  public:
-  Stream(const EtcdGuard& guard, std::shared_ptr<Admitted> state, std::unique_ptr<EtcdStream> service)
-      : guard_(guard), state_(std::move(state)), service_(std::move(service)) {}
+  Stream(const EtcdGuard& guard, std::shared_ptr<Admitted> state) : guard_(guard), state_(std::move(state)) {}
 
   void Take(const std::string& message) override {
-    if (state_->ended) return;
-    if (const std::optional<Principal> principal = guard_.Recheck(*state_)) service_->Take(message, *principal);
+    if (!state_->ended && guard_.Recheck(*state_) != nullptr) state_->service->Take(message);
   }
   void CallerEnded() override {
-    if (!state_->ended) service_->CallerEnded();
+    if (!state_->ended) state_->service->CallerEnded();
   }
   void Drain() override { state_->End(absl::UnavailableError("this node is stopping: connect to another")); }
 
  private:
   const EtcdGuard& guard_;
   const std::shared_ptr<Admitted> state_;
-  const std::unique_ptr<EtcdStream> service_;
 };
 
-EtcdGuard::EtcdGuard(const ApiBackend& backend, RecipeRunner& recipes, PortTls tls)
+EtcdGuard::EtcdGuard(const ApiBackend& backend, RecipeRunner& recipes, PortTrust trust, int hashing_threads)
     : backend_(backend),
       recipes_(recipes),
-      passwords_(backend.node.system().executor()),
-      authenticator_(backend.access, backend.node.auth().policy(), passwords_, tls) {}
+      passwords_(backend.node.system().executor(), hashing_threads),
+      authenticator_(backend.access, backend.node.auth().policy(), passwords_, trust) {}
 
 absl::StatusOr<Principal> EtcdGuard::Authorize(const TableRow& row, const RemotePeer& peer,
                                                const std::string& authorization) const {
@@ -177,20 +180,27 @@ void EtcdGuard::Handle(const TableRow& row, const std::shared_ptr<RpcCall>& rpc,
   if (!principal.ok()) return rpc->Finish(principal.status());
   if (!row.second.options.waits()) return row.second.serve(CallOf(row, rpc, *principal), request);
   const auto state = std::make_shared<Admitted>(row, rpc);
-  Track(state, *principal);
   // The state lives for as long as the handler holds the call.
-  row.second.serve(CallOf(row, std::shared_ptr<RpcCall>(state, rpc.get()), *principal), request);
+  const std::shared_ptr<RpcCall> holding_state(state, rpc.get());
+  EtcdCall call = CallOf(row, holding_state, *principal);
+  call.lasting_needs = &state->needs;
+  row.second.serve(call, request);
+  Track(state, *principal);
 }
 
 std::unique_ptr<RpcStream> EtcdGuard::Open(const TableRow& row, const std::shared_ptr<RpcCall>& rpc) {
   const auto state = std::make_shared<Admitted>(row, rpc);
   const absl::StatusOr<Principal> principal = Authorize(row, rpc->peer(), rpc->authorization());
-  if (!principal.ok()) {
+  if (principal.ok()) {
+    state->service = row.second.open(CallOf(row, rpc, *principal));
+    Track(state, *principal);
+  } else if (const auto answers = row.second.options.answers_refusal; answers && answers(principal.status())) {
+    return refused_watches_.Open(
+        rpc, [this, &row, rpc] { return Authorize(row, rpc->peer(), rpc->authorization()).status(); });
+  } else {
     state->End(principal.status());
-    return std::make_unique<Stream>(*this, state, nullptr);
   }
-  Track(state, *principal);
-  return std::make_unique<Stream>(*this, state, row.second.open(CallOf(row, rpc, *principal)));
+  return std::make_unique<Stream>(*this, state);
 }
 
 void EtcdGuard::Track(const std::shared_ptr<Admitted>& stream, const Principal& principal) {
@@ -212,26 +222,27 @@ std::vector<std::shared_ptr<EtcdGuard::Admitted>> EtcdGuard::OpenStreams() {
   return open;
 }
 
-std::optional<Principal> EtcdGuard::Recheck(Admitted& stream) const {
+std::shared_ptr<const AuthUser> EtcdGuard::Recheck(Admitted& stream) const {
   const RpcCall& rpc = *stream.rpc;
-  // Under the lock, so that a check by an older policy cannot follow one by a newer policy, and look like a loss.
+  // Under the lock, so that the service cannot get an older policy's caller after a newer one's.
   ReleasableMutexLock lock(stream.mutex);
   const absl::StatusOr<Principal> principal = Authorize(stream.row, rpc.peer(), rpc.authorization());
-  const std::shared_ptr<const AuthUser> before = stream.user;
-  if (principal.ok()) stream.user = principal->user;
-  lock.Unlock();
-  if (principal.status() == kInvalidAuthToken() && IsTokenOfPassword(rpc.authorization(), *before)) {
-    stream.End(kLoginRevoked());
-  } else if (!principal.ok()) {
-    stream.End(absl::IsUnavailable(principal.status()) && rpc.requires_leader() ? kNoLeader() : principal.status());
-  } else if (KeyspaceOfUser(*principal->user) != KeyspaceOfUser(*before)) {
-    stream.End(kPermissionDenied());
-  } else if (principal->user != before && HasLostRange(*before, *principal->user)) {
-    stream.End(kRangeLost());
+  absl::Status end;
+  if (!principal.ok()) {
+    end = EndOfRefusedStream(principal.status(), rpc, *stream.user);
+  } else if (principal->user == stream.user) {
+    return stream.user;
+  } else if (KeyspaceOfUser(*principal->user) != KeyspaceOfUser(*stream.user) ||
+             (principal->user->IsLimitedToRanges() &&
+              !AllowsKeys(backend_.access, stream.row.first, *principal, stream.needs))) {
+    end = kPermissionDenied();
   } else {
-    return *principal;
+    if (stream.service != nullptr) stream.service->SetCaller(*principal);
+    return stream.user = principal->user;
   }
-  return std::nullopt;
+  lock.Unlock();
+  stream.End(end);
+  return nullptr;
 }
 
 void EtcdGuard::RecheckStreams() {
@@ -245,9 +256,7 @@ void EtcdGuard::RecheckStreams() {
     ReleasableMutexLock lock(stream->mutex);
     const bool unchanged = caller == stream->user;
     lock.Unlock();
-    if (unchanged) continue;
-    const std::optional<Principal> principal = Recheck(*stream);
-    caller = principal.has_value() ? principal->user : nullptr;
+    if (!unchanged) caller = Recheck(*stream);
   }
 }
 

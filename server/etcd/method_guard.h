@@ -8,7 +8,6 @@
 #include <atomic>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,13 +15,14 @@
 #include "actor/base/mutex.h"
 #include "server/etcd/authenticator.h"
 #include "server/etcd/methods.h"
+#include "server/etcd/refused_watches.h"
 
 namespace troupe::etcd {
 
 // Thread-safe. It must outlive the use of its methods, and so must its arguments. A call that waits counts as a stream.
 class EtcdGuard {
  public:
-  EtcdGuard(const ApiBackend& backend, RecipeRunner& recipes, PortTls tls);
+  EtcdGuard(const ApiBackend& backend, RecipeRunner& recipes, PortTrust trust, int hashing_threads);
 
   // For RpcServer::SetAdmission. Takes any path that a client sends.
   absl::Status Admit(const std::string& path, const RemotePeer& peer, const std::string& authorization) const;
@@ -37,8 +37,7 @@ class EtcdGuard {
   // False while the port would refuse everybody, because the node does not know its users.
   bool KnowsCallers() const;
 
-  // Ends the streams whose callers have lost their access or a range, or have another keyspace now. Call it at least
-  // once a second.
+  // Ends the streams and the watches that their callers could no longer begin. Call it at least once a second.
   void RecheckStreams();
   // Ends the streams that should move away from a node that is cut off.
   void EvictStreams();
@@ -56,8 +55,8 @@ class EtcdGuard {
   void Handle(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const std::string& request);
   std::unique_ptr<RpcStream> Open(const TableRow& row, const std::shared_ptr<RpcCall>& rpc);
   void Track(const std::shared_ptr<Admitted>& stream, const Principal& principal);
-  // Gives the stream's caller as it is now, or ends the stream.
-  std::optional<Principal> Recheck(Admitted& stream) const;
+  // Gives the stream's user as it is now, or ends the stream and gives null.
+  std::shared_ptr<const AuthUser> Recheck(Admitted& stream) const;
   // Also forgets those that are over.
   std::vector<std::shared_ptr<Admitted>> OpenStreams();
 
@@ -66,6 +65,7 @@ class EtcdGuard {
   PasswordChecker passwords_;
   const Authenticator authenticator_;
   const std::shared_ptr<std::atomic<size_t>> pending_renewals_ = std::make_shared<std::atomic<size_t>>(0);
+  RefusedWatches refused_watches_;
   Mutex mutex_;
   std::vector<std::weak_ptr<Admitted>> streams_ TROUPE_GUARDED_BY(mutex_);
 };

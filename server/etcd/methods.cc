@@ -14,6 +14,7 @@
 #include "server/etcd/auth_methods.h"
 #include "server/etcd/lock_methods.h"
 #include "server/etcd/members.h"
+#include "server/etcd/refused_watches.h"
 #include "server/etcd/streams.h"
 #include "server/etcd/version.h"
 #include "server/node/node.h"
@@ -164,7 +165,8 @@ std::map<std::string, EtcdMethod> MakeEtcdMethods() {
   const RpcMethod watching{.kind = RpcMethod::Kind::kStream,
                            .counts_as_subscription = true,
                            .allows_slow_readers = true,
-                           .resumes_after_reset = true};
+                           .resumes_after_reset = true,
+                           .answers_refusal = RefusedWatches::Answers};
   std::map<std::string, EtcdMethod> methods = {
       {"/etcdserverpb.KV/Range", {kRead, ServeRange, nullptr, listing}},
       {"/etcdserverpb.KV/Put", {kWrite, ServeWith<&EtcdService::Put>, nullptr, writing}},

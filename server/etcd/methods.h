@@ -37,6 +37,8 @@ struct EtcdCall {
   RecipeRunner& recipes;
   const Authenticator& authenticator;
   PasswordChecker& passwords;
+  // For a call that waits, ParseRequest stores its keys here, so that they are checked again when its user changes.
+  KeyNeeds* lasting_needs = nullptr;
 
   // For a request that writes, renews or revokes. It restricts a user with ranges to the leases of its own keys.
   KeyspaceCaller writer() const;
@@ -54,6 +56,7 @@ bool ParseUnchecked(const EtcdCall& call, const std::string& bytes, google::prot
 template <typename Request>
 bool ParseRequest(const EtcdCall& call, const std::string& bytes, Request& request) {
   if (!ParseUnchecked(call, bytes, request)) return false;
+  if (call.lasting_needs != nullptr) *call.lasting_needs = KeyNeedsOf(request);
   if (!call.principal.user->IsLimitedToRanges()) return true;
   if (AllowsKeys(call.backend.access, call.operation.name, call.principal, KeyNeedsOf(request))) return true;
   absl::Status refusal;
@@ -80,8 +83,9 @@ class EtcdStream {
  public:
   virtual ~EtcdStream() = default;
 
-  // `principal` is the caller as of this message, since its ranges may have grown since the stream began.
-  virtual void Take(const std::string& message, const Principal& principal) = 0;
+  // The caller's ranges may have changed. Unlike the other functions, any thread may call it.
+  virtual void SetCaller(const Principal& principal) = 0;
+  virtual void Take(const std::string& message) = 0;
   virtual void CallerEnded() = 0;
 };
 

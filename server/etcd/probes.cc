@@ -4,6 +4,7 @@
 
 #include "kvstore/keyspace/limits.h"
 #include "server/etcd/alarm.h"
+#include "server/etcd/gateway_routes.h"
 #include "server/http/answers.h"
 #include "server/node/node.h"
 #include "support/text.h"
@@ -38,7 +39,7 @@ void EtcdProbes::Serve(const HttpRequest& request, const HttpServer::Respond& re
   if (node_.health().workers().hung()) return answer(absl::UnavailableError("the worker threads hang"));
   if (!NeedsQuorum(request)) return answer(absl::OkStatus());
   if (!node_ready_) return answer(absl::UnavailableError("this node is not ready; see `troupe status`"));
-  const absl::StatusOr<std::string> keyspace = guard_.KeyspaceOfProbe(request.peer, request.Header("authorization"));
+  const absl::StatusOr<std::string> keyspace = guard_.KeyspaceOfProbe(request.peer, GatewayCredential(request));
   if (!keyspace.ok()) return answer(keyspace.status());
   const bool needs_space = is_health && !request.HasParameter("exclude", "NOSPACE");
   ReadStatus(*keyspace, [answer, needs_space](const absl::StatusOr<etcdserverpb::StatusResponse>& status) {

@@ -31,13 +31,11 @@ class EtcdWatchCall final : public EtcdStream {
       : rpc_(call.rpc),
         access_(call.backend.access),
         operation_(call.operation.name),
-        principal_(call.principal),
         session_(call.backend.node.etcd().Watch(call.keyspace, rpc_->requires_leader(),
-                                                std::make_shared<CallSink>(rpc_),
-                                                [this](const KeyBounds& keys) { return MayWatch(keys); })) {}
+                                                std::make_shared<CallSink>(rpc_), PermissionOf(call.principal))) {}
 
-  void Take(const std::string& message, const Principal& principal) override {
-    principal_ = principal;
+  void SetCaller(const Principal& principal) override { session_->SetPermission(PermissionOf(principal)); }
+  void Take(const std::string& message) override {
     etcdserverpb::WatchRequest request;
     if (!request.ParseFromString(message)) return rpc_->Finish(UnparsableMessage());
     session_->Receive(std::move(request));
@@ -45,15 +43,17 @@ class EtcdWatchCall final : public EtcdStream {
   void CallerEnded() override {}
 
  private:
-  bool MayWatch(const KeyBounds& keys) const {
-    return !principal_.user->IsLimitedToRanges() || AllowsKeys(access_, operation_, principal_, {.read = {keys}});
+  WatchPermission PermissionOf(const Principal& principal) const {
+    if (!principal.user->IsLimitedToRanges()) return nullptr;
+    return [&access = access_, operation = operation_, principal](const KeyBounds& keys) {
+      return AllowsKeys(access, operation, principal, {.read = {keys}});
+    };
   }
 
   const std::shared_ptr<RpcCall> rpc_;
   AccessControl& access_;
   const std::string_view operation_;
-  Principal principal_;  // as of the latest message
-  const std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> session_;
+  const std::unique_ptr<WatchSession> session_;
 };
 
 // The renewals of one stream. One batch is in flight while the next collects. Thread-safe.
@@ -63,7 +63,12 @@ class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
       : service_(call.backend.node.etcd()), rpc_(call.rpc), of_node_(call.pending_renewals), caller_(call.writer()) {}
   ~KeepAliveQueue() { *of_node_ -= queued_.size(); }
 
-  void Add(const std::string& message, const Principal& principal) {
+  void SetCaller(const Principal& principal) {
+    MutexLock lock(mutex_);
+    caller_ = WriterIn(caller_.keyspace, principal);
+  }
+
+  void Add(const std::string& message) {
     etcdserverpb::LeaseKeepAliveRequest request;
     {
       MutexLock lock(mutex_);
@@ -71,7 +76,6 @@ class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
       kQueuedRenewals.Report(queued_.size(), kMaxRenewalsOfStream);
       kQueuedRenewals.Report(*of_node_, kMaxRenewalsOfNode);
       if (queued_.size() >= kMaxRenewalsOfStream || *of_node_ >= kMaxRenewalsOfNode) return End(kTooManyRequests());
-      caller_ = WriterIn(caller_.keyspace, principal);
       queued_.push_back(request.id());
       ++*of_node_;
     }
@@ -133,7 +137,7 @@ class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
   const std::shared_ptr<RpcCall> rpc_;
   const std::shared_ptr<std::atomic<size_t>> of_node_;
   Mutex mutex_;
-  KeyspaceCaller caller_ TROUPE_GUARDED_BY(mutex_);  // as of the latest message
+  KeyspaceCaller caller_ TROUPE_GUARDED_BY(mutex_);
   std::deque<int64_t> queued_ TROUPE_GUARDED_BY(mutex_);
   std::vector<RenewalResult> results_ TROUPE_GUARDED_BY(mutex_);
   size_t in_flight_ TROUPE_GUARDED_BY(mutex_) = 0;
@@ -145,7 +149,8 @@ class EtcdKeepAliveCall final : public EtcdStream {
  public:
   explicit EtcdKeepAliveCall(const EtcdCall& call) : queue_(std::make_shared<KeepAliveQueue>(call)) {}
 
-  void Take(const std::string& message, const Principal& principal) override { queue_->Add(message, principal); }
+  void SetCaller(const Principal& principal) override { queue_->SetCaller(principal); }
+  void Take(const std::string& message) override { queue_->Add(message); }
   void CallerEnded() override { queue_->HalfClose(); }
 
  private:

@@ -33,8 +33,10 @@ void RequestHead::Add(std::string_view name, std::string_view value) {
     post_ = value == "POST";
   } else if (name == "content-type") {
     grpc_content_ = IsGrpcContentType(value);
-  } else if (name == "authorization" || (name == "token" && IsEtcdPath(path_))) {
-    authorization_ = value;
+  } else if (name == "token" && IsEtcdPath(path_)) {
+    if (token_.empty()) token_ = value;  // etcd takes the first value of each
+  } else if (name == "authorization") {
+    if (authorization_.empty() || !IsEtcdPath(path_)) authorization_ = value;
   } else if (name == "troupe-cluster") {
     cluster_ = value.substr(0, kMaxClusterIdBytes);
   } else if (name == "hasleader") {
@@ -49,6 +51,8 @@ void RequestHead::Add(std::string_view name, std::string_view value) {
     timeout_ = ReadTimeout(value).value_or(timeout_);
   }
 }
+
+const std::string& RequestHead::authorization() const { return ChooseCredential(token_, authorization_); }
 
 std::optional<RequestHead::Rejection> RequestHead::Check(size_t max_bytes) const {
   if (bytes_ > max_bytes) {

@@ -26,7 +26,7 @@ class RequestHead {
   std::optional<Rejection> Check(size_t max_bytes) const;
 
   const std::string& path() const { return path_; }
-  const std::string& authorization() const { return authorization_; }
+  const std::string& authorization() const;
   // Empty if it is too long to be valid.
   const std::string& traceparent() const { return traceparent_; }
   // The values of all such headers, separated by commas.
@@ -42,6 +42,7 @@ class RequestHead {
  private:
   size_t bytes_ = 0;
   std::string path_;
+  std::string token_;  // only in a call of etcd's API
   std::string authorization_;
   std::string traceparent_;
   std::string tracestate_;

@@ -27,6 +27,11 @@ inline bool IsEtcdPath(std::string_view path) {
   return path.starts_with("/etcdserverpb.") || path.starts_with("/v3lockpb.") || path.starts_with("/v3electionpb.");
 }
 
+// As in etcd, the header "token" outranks "authorization", which a service may have passed on from its own caller.
+inline const std::string& ChooseCredential(const std::string& token, const std::string& authorization) {
+  return token.empty() ? authorization : token;
+}
+
 // One call under way. Any thread may call any function. When the caller has gone, nothing happens any more.
 class RpcCall {
  public:
@@ -37,7 +42,7 @@ class RpcCall {
   // Whether the caller has gone, or the call has been given up.
   virtual bool gone() const = 0;
   virtual const RemotePeer& peer() const = 0;
-  // The value of the request's "authorization" metadata, or for etcd's API also of "token"; empty if it has none.
+  // The value of the request's "authorization" metadata, or for etcd's API first of "token"; empty if it has none.
   virtual const std::string& authorization() const = 0;
   // The same for "traceparent" and "tracestate". They have not been validated.
   virtual std::string_view traceparent() const { return {}; }
@@ -139,6 +144,10 @@ struct RpcMethod {
   // rest, is reset with that code after a second, which frees its memory.
   bool resumes_after_reset = false;
   WhenCutOff cut_off = WhenCutOff::kDefault;
+  // For a kStream method whose clients need a refusal as a message. If this accepts the admission's error, the stream
+  // is opened all the same, and may send only small messages. `open` must check the caller again, and must limit the
+  // number of such streams.
+  bool (*answers_refusal)(const absl::Status& refusal) = nullptr;
 
   bool waits() const { return kind == Kind::kSubscription || kind == Kind::kLongPoll || counts_as_subscription; }
 };

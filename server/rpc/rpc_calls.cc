@@ -147,9 +147,12 @@ void RpcConnection::Callbacks::Begin(Call& call) {
   }
   // This comes first, because another cluster's client would take a rejected token for final.
   if (const absl::Status meant = server.CheckCluster(call.head.cluster()); !meant.ok()) return Refuse(call, meant);
-  if (const absl::Status admitted = server.Admit(call.head.path(), call); !admitted.ok()) return Refuse(call, admitted);
   auto method = server.methods_.find(call.head.path());
   const bool known = method != server.methods_.end();
+  if (const absl::Status admitted = server.Admit(call.head.path(), call); !admitted.ok()) {
+    call.unadmitted = known && method->second.answers_refusal != nullptr && method->second.answers_refusal(admitted);
+    if (!call.unadmitted) return Refuse(call, admitted);
+  }
   if (!known && !server.open_) {
     if (!server.has_interim_) return Park(call);
     method = server.interim_methods_.find(server.interim_methods_.contains(call.head.path()) ? call.head.path() : "");
@@ -241,7 +244,7 @@ void RpcConnection::Callbacks::StartMessage(Call& call) {
   if (!call.from_node && !Take(call, Held::kRequestBytes, call.reader.start().size)) {
     return Refuse(call, TooManyRequestBytes());
   }
-  if (const absl::Status size = call.CheckHealthRequestSize(); !size.ok()) return Refuse(call, size);
+  if (const absl::Status size = call.CheckAnonymousRequestSize(); !size.ok()) return Refuse(call, size);
   if (call.from_node || call.method->kind != RpcMethod::Kind::kStream) return;
   call.give_up = EventLoop::Now() + limits.request_patience;
   call.connection->mutex_.AssertHeld();

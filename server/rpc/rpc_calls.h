@@ -54,10 +54,11 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
     if (waits) return connection->waits_;
     return for_operators ? connection->operators_ : connection->budget_;
   }
-  // A health check holds only the name of a service. This comes after the budget, whose error clients already know.
-  absl::Status CheckHealthRequestSize() const {
+  // Anybody may make these calls, and a health check holds only the name of a service. This comes after the budget,
+  // whose error clients already know.
+  absl::Status CheckAnonymousRequestSize() const {
     constexpr size_t kMaxBytes = size_t{2} << 10;
-    return IsHealthCheck() ? reader.CheckStart(kMaxBytes, head.gzip()) : absl::OkStatus();
+    return IsHealthCheck() || unadmitted ? reader.CheckStart(kMaxBytes, head.gzip()) : absl::OkStatus();
   }
 
   // `bytes` begin with the message's prefix.
@@ -85,8 +86,9 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   const RpcMethod* method = nullptr;  // null while the headers come, and if the call is refused
   CallBudget::Share* budget = nullptr;
   Amounts held{};
-  bool from_node = false;  // a stream between nodes, which has no budget
-  bool waits = false;      // see RpcMethod::waits
+  bool from_node = false;   // a stream between nodes, which has no budget
+  bool waits = false;       // see RpcMethod::waits
+  bool unadmitted = false;  // see RpcMethod::answers_refusal
   // What a long poll counts as.
   std::optional<Held> poll_place;
 

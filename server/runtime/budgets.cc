@@ -12,6 +12,7 @@ constexpr unsigned kMaxRpcLoops = 8;
 // The first loop is reserved for gossip and heartbeats. A third takes snapshots off the Raft loop.
 constexpr unsigned kMinTransportLoops = 2;
 constexpr unsigned kMaxTransportLoops = 3;
+constexpr int kMaxHashingThreads = 4;
 
 // A compressed request counts twice while it is inflated, and gzip may add a little.
 constexpr size_t kRequestBytesOfOneConnection = 2 * kMaxRequestBytes + (1 << 20);
@@ -29,7 +30,8 @@ ThreadCounts ThreadCountsFor(int processors) {
   const unsigned loops = static_cast<unsigned>(processors) / kProcessorsPerLoop;
   return {.workers = processors,
           .rpc_loops = std::clamp(loops, 1u, kMaxRpcLoops),
-          .transport_loops = std::clamp(loops, kMinTransportLoops, kMaxTransportLoops)};
+          .transport_loops = std::clamp(loops, kMinTransportLoops, kMaxTransportLoops),
+          .hashing_threads = std::clamp(processors / 2, 1, kMaxHashingThreads)};
 }
 
 MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {

@@ -16,6 +16,8 @@ struct ThreadCounts {
   // With 1, clients share the loop that accepts their connections.
   unsigned rpc_loops = 1;
   unsigned transport_loops = 2;
+  // They check the passwords of etcd's clients at normal priority, so only their number protects other work.
+  int hashing_threads = 1;
 };
 
 ThreadCounts ThreadCountsFor(int processors);

@@ -70,6 +70,12 @@ etcd::PortTls EtcdPortTlsOf(const NodeConfig& config) {
   return config.etcd_tls_ca.empty() ? etcd::PortTls::kOwnCertificate : etcd::PortTls::kOwnCa;
 }
 
+etcd::PortTrust EtcdPortTrustOf(const NodeConfig& config) {
+  return {.tls = EtcdPortTlsOf(config),
+          .client_cert_auth = config.etcd_client_cert_auth == "on",
+          .admits_strangers = TlsIsTurnedOff(config) || TlsModeOf(config) == TlsMode::kTransitional};
+}
+
 std::string MachineName() {
   char name[256] = "localhost";
   gethostname(name, sizeof(name) - 1);
@@ -82,6 +88,8 @@ ThreadExecutorOptions NodeRuntime::ExecutorOptionsFor(const App& app) const {
   ThreadExecutorOptions executor{.workers = options_.workers > 0 ? options_.workers : threads_.workers};
   // Shards wait for the blocking threads to apply entries. At a lower priority, a busy machine would starve them.
   executor.blocking_nice = 0;
+  // A flood of logins must leave the shards their threads.
+  if (!options_.config.etcd_listen.empty()) executor.blocking_threads += threads_.hashing_threads;
   executor.background_threads = 4;  // for listings, backups and verification
   std::set<std::string_view> dispatchers;
   for (const App::VirtualSpec& type : app.virtual_types()) {
@@ -137,10 +145,11 @@ absl::Status NodeRuntime::Listen() {
 absl::Status NodeRuntime::ListenForEtcd() {
   if (options_.config.etcd_listen.empty()) return absl::OkStatus();
   etcd_ = std::make_unique<etcd::EtcdServer>(etcd::EtcdServerOptions{.tls = tls_.etcd,
-                                                                     .tls_source = EtcdPortTlsOf(options_.config),
+                                                                     .trust = EtcdPortTrustOf(options_.config),
                                                                      .limits = budgets_.etcd_rpc,
                                                                      .http_buffer_bytes = budgets_.http_buffer_bytes,
-                                                                     .loops = threads_.rpc_loops});
+                                                                     .loops = threads_.rpc_loops,
+                                                                     .hashing_threads = threads_.hashing_threads});
   const absl::Status listening = etcd_->Listen(options_.config.etcd_listen);
   return {listening.code(), absl::StrCat("--etcd-listen: ", listening.message())};
 }

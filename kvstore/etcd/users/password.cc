@@ -12,6 +12,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/auth/auth_rows.h"
+#include "kvstore/auth/password_token.h"
 
 namespace troupe::etcd {
 namespace {
@@ -35,8 +37,8 @@ std::optional<std::string> Bcrypt(const std::string& password, const char* setti
 }
 
 // Only the digest counts, because implementations of bcrypt may write the same variant and salt differently.
-std::string DeriveToken(const std::string& token_id, std::string_view token_key, std::string_view bcrypt_hash) {
-  return FormatTokenWithId(token_id, HmacSha256(token_key, bcrypt_hash.substr(kBcryptSettingBytes)));
+std::string DeriveToken(const StoredPassword& stored, std::string_view bcrypt_hash) {
+  return CurrentPasswordToken(stored, HmacSha256(stored.token_key, bcrypt_hash.substr(kBcryptSettingBytes)));
 }
 
 }  // namespace
@@ -70,17 +72,25 @@ absl::StatusOr<internal::v1::PasswordVerifier> NewVerifier(std::string_view bcry
   verifier.set_bcrypt_setting(std::string(bcrypt_hash.substr(0, kBcryptSettingBytes)));
   verifier.set_token_id(absl::BytesToHexString(bytes->substr(0, kTokenIdBytes)));
   verifier.set_token_key(bytes->substr(kTokenIdBytes));
-  verifier.set_token_sha256(HashToken(DeriveToken(verifier.token_id(), verifier.token_key(), bcrypt_hash)));
+  verifier.set_token_sha256(HashToken(DeriveToken(StoredPasswordOf(verifier), bcrypt_hash)));
   return verifier;
 }
 
-std::optional<std::string> TokenOfPassword(const StoredPassword& stored, const std::string& password) {
-  const std::optional<std::string> hash = Bcrypt(password, stored.bcrypt_setting.c_str());
+bool IsHashOf(const StoredPassword& stored, std::string_view bcrypt_hash) {
+  return bcrypt_hash.size() == kBcryptHashBytes && IsCurrentPasswordToken(stored, DeriveToken(stored, bcrypt_hash));
+}
+
+std::optional<std::string> HashIfRight(const StoredPassword& stored, const std::string& password) {
+  std::optional<std::string> hash = Bcrypt(password, stored.bcrypt_setting.c_str());
   // An empty password never logs in, since whoever sets one means that the user has none.
-  if (password.empty() || !hash.has_value() || hash->size() != kBcryptHashBytes) return std::nullopt;
-  std::string token = DeriveToken(stored.token_id, stored.token_key, *hash);
-  if (!TokenHasHash(token, stored.token_hash)) return std::nullopt;
-  return token;
+  if (password.empty() || !hash.has_value() || !IsHashOf(stored, *hash)) return std::nullopt;
+  return hash;
+}
+
+std::optional<std::string> TokenOfPassword(const StoredPassword& stored, const std::string& password) {
+  const std::optional<std::string> hash = HashIfRight(stored, password);
+  if (!hash.has_value()) return std::nullopt;
+  return DeriveToken(stored, *hash);
 }
 
 const StoredPassword& DecoyPassword() {

@@ -5,7 +5,7 @@
 // stores the bcrypt cost and salt, that key, and the token's SHA-256, but not the bcrypt hash. Thus neither a backup,
 // which lacks the hash, nor the snapshot of the old etcd, which lacks the key, gives the token.
 //
-// Read next: password_checker.h.
+// Read next: password_checker.h, kvstore/auth/password_token.h.
 #ifndef TROUPE_KVSTORE_ETCD_USERS_PASSWORD_H_
 #define TROUPE_KVSTORE_ETCD_USERS_PASSWORD_H_
 
@@ -38,7 +38,10 @@ absl::StatusOr<std::string> HashPassword(const std::string& password, const Rand
 // What to store for a usable hash. Each call gives another token.
 absl::StatusOr<internal::v1::PasswordVerifier> NewVerifier(std::string_view bcrypt_hash, const RandomBytes& random);
 
-// The token, if the password is right. It blocks.
+// Whether the stored password was made from this bcrypt hash.
+bool IsHashOf(const StoredPassword& stored, std::string_view bcrypt_hash);
+// The bcrypt hash and the token, if the password is right. Both block.
+std::optional<std::string> HashIfRight(const StoredPassword& stored, const std::string& password);
 std::optional<std::string> TokenOfPassword(const StoredPassword& stored, const std::string& password);
 // No password matches it, but checking one takes as long as for a real user.
 const StoredPassword& DecoyPassword();

@@ -9,7 +9,6 @@
 namespace troupe::etcd {
 namespace {
 
-constexpr int kHashingThreads = 2;
 constexpr size_t kFingerprintKeyBytes = 32;
 // Only roots set passwords, and must be able to while logins fill the queue.
 constexpr char kAddressOfNewPasswords[] = "new passwords";
@@ -20,8 +19,9 @@ absl::Status CheckerClosed() { return absl::UnavailableError("this node is stopp
 
 }  // namespace
 
-PasswordChecker::PasswordChecker(Executor& executor, RandomBytes random)
+PasswordChecker::PasswordChecker(Executor& executor, int threads, RandomBytes random)
     : executor_(executor),
+      threads_(threads),
       random_(std::move(random)),
       // The key only keeps the fingerprints in a memory dump from being looked up in a prepared table.
       fingerprint_key_(random_(kFingerprintKeyBytes).value_or("")) {}
@@ -44,8 +44,12 @@ void PasswordChecker::Check(Login login, Done<std::string> done) {
   Enqueue(address, {std::move(check), std::move(done)});
 }
 
-void PasswordChecker::Hash(std::string password, Done<std::string> done) {
-  auto hash = [this, password = std::move(password)] { return HashPassword(password, random_); };
+void PasswordChecker::Hash(std::string password, std::optional<StoredPassword> current, Done<std::string> done) {
+  auto hash = [this, password = std::move(password), current = std::move(current)]() -> absl::StatusOr<std::string> {
+    std::optional<std::string> same = current.has_value() ? HashIfRight(*current, password) : std::nullopt;
+    if (same.has_value()) return *std::move(same);
+    return HashPassword(password, random_);
+  };
   Enqueue(kAddressOfNewPasswords, {std::move(hash), std::move(done)});
 }
 
@@ -85,7 +89,7 @@ void PasswordChecker::Enqueue(const std::string& address, Job job) {
   kWaitingLogins.Report(of_address, kMaxWaitingOfAddress);
   const bool full =
       (waiting_count_ >= kMaxWaiting && address != kAddressOfNewPasswords) || of_address >= kMaxWaitingOfAddress;
-  if (!closed_ && !full && busy_threads_ < kHashingThreads && executor_.RunInBackground([this] { RunJobs(); })) {
+  if (!closed_ && !full && busy_threads_ < threads_ && executor_.RunBlocking([this] { RunJobs(); })) {
     ++busy_threads_;
   }
   absl::Status refusal;

@@ -1,10 +1,10 @@
 // Runs bcrypt for a node, so that a flood of logins delays nobody else.
 //
-// Hashes run on two background threads, which have a low priority. The clients' addresses take turns, so one address
-// cannot keep another from logging in. A successful login is remembered, and needs no turn when it is repeated, so
-// wrong passwords cannot lock out a running client. That shortcut answers without a hash, so it could be used to test
-// passwords at the speed of the network. Therefore it holds only for the same user and address, and only until they
-// have sent kMaxMisses other passwords.
+// Hashes run on a few blocking threads. At a low priority, logins would time out on a busy machine. The clients'
+// addresses take turns, so one address cannot keep another from logging in. A successful login is remembered, and needs
+// no turn when it is repeated, so wrong passwords cannot lock out a running client. That shortcut answers without a
+// hash, so it could be used to test passwords at the speed of the network. Therefore it holds only for the same user
+// and address, and only until they have sent kMaxMisses other passwords.
 #ifndef TROUPE_KVSTORE_ETCD_USERS_PASSWORD_CHECKER_H_
 #define TROUPE_KVSTORE_ETCD_USERS_PASSWORD_CHECKER_H_
 
@@ -40,13 +40,15 @@ class PasswordChecker {
     std::function<bool()> abandoned = [] { return false; };  // then its turn is skipped
   };
 
-  explicit PasswordChecker(Executor& executor, RandomBytes random = SecureRandomBytes);
+  // `threads` is the most blocking threads of the executor that it uses at once.
+  PasswordChecker(Executor& executor, int threads, RandomBytes random = SecureRandomBytes);
 
   // Gives the token, or kAuthenticationFailed. Both functions may also fail with kTooManyRequests, or after Close with
   // kUnavailable.
   void Check(Login login, Done<std::string> done);
-  // Gives the bcrypt hash of a new password. New passwords take their turns as if they came from one more address.
-  void Hash(std::string password, Done<std::string> done);
+  // Gives the bcrypt hash of a password that is to be set. If that is the `current` one, the hash is the same as
+  // before. These jobs take their turns as if they came from one more address.
+  void Hash(std::string password, std::optional<StoredPassword> current, Done<std::string> done);
 
   // Refuses the waiting jobs and all later ones, so that a stopping node does not wait for them.
   void Close();
@@ -68,12 +70,13 @@ class PasswordChecker {
   void Remember(const std::string& client, KnownLogin login);
 
   void Enqueue(const std::string& address, Job job);
-  // Runs jobs on a background thread until none waits.
+  // Runs jobs on a blocking thread until none waits.
   void RunJobs();
   // Gives none, and counts the calling thread as free, if no job waits.
   std::optional<Job> TakeNextJob();
 
   Executor& executor_;
+  const int threads_;
   const RandomBytes random_;
   const std::string fingerprint_key_;
 

@@ -68,7 +68,7 @@ class PasswordCheckerTest : public testing::Test {
 
   Simulator simulator_{/*seed=*/1};
   DeterministicExecutor executor_{simulator_, /*node=*/1};
-  PasswordChecker checker_{executor_};
+  PasswordChecker checker_{executor_, /*threads=*/2};
   StoredPassword stored_ = Stored("secret");
   std::vector<std::pair<std::string, absl::Status>> answers_;
 };

@@ -8,6 +8,7 @@
 #include "kvstore/auth/auth_changes.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
+#include "kvstore/etcd/users/password.h"
 
 namespace troupe::etcd {
 namespace {
@@ -142,6 +143,10 @@ absl::Status ApplyChange(const etcdserverpb::AuthUserChangePasswordRequest& requ
   UserRow* user = FindChangeableUser(rows, context.keyspace, request.name());
   if (user == nullptr) return kUserNotFound();
   internal::v1::EtcdAccountRow& account = *user->mutable_etcd();
+  // Installers set the same password on each run. A new token would end the streams of the user's running clients.
+  if (account.has_password() && IsHashOf(StoredPasswordOf(account.password()), context.bcrypt_hash)) {
+    return absl::OkStatus();
+  }
   account.clear_password();
   // As in etcd, the request succeeds without effect for a user that can have no password.
   if (context.password.has_value() && !account.no_password()) *account.mutable_password() = *context.password;

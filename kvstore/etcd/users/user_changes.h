@@ -30,6 +30,7 @@ struct UserChangeContext {
   bool tls_required = false;  // whether the node requires TLS, and therefore a login
   // For UserAdd and UserChangePassword, which never look at the password in their requests.
   std::optional<internal::v1::PasswordVerifier> password = std::nullopt;
+  std::string bcrypt_hash = {};  // from which `password` was made
 };
 
 absl::Status ApplyChange(const etcdserverpb::AuthEnableRequest& request, const UserChangeContext& context,

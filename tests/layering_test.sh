@@ -32,7 +32,7 @@ readonly cluster_rooms=(node_identity.h 'health,tls,streams,tracing' 'transport,
 # shellcheck disable=SC2034
 readonly kvstore_rooms=('keyspace,raft' directory storage split replica placement fitness store 'migration,recovery,service' 'admin,auth,leases,txn,watch' 'etcd,locks')
 # shellcheck disable=SC2034
-readonly durable_rooms=(actors messaging)
+readonly durable_rooms=(workflows actors messaging)
 # shellcheck disable=SC2034
 readonly server_rooms=('config,console,node,otlp,rpc' 'access,peer,websocket' api 'grpc,http' etcd runtime testing)
 

@@ -55,6 +55,13 @@ class FakeVirtualActorApi final : public VirtualActorApi {
                                                         absl::Duration) override {
     return Parse<actor::v1::ActorStatus>(Next(request));
   }
+  absl::StatusOr<actor::v1::GetRunResponse> GetRun(const actor::v1::GetRunRequest& request, absl::Duration) override {
+    return Parse<actor::v1::GetRunResponse>(Next(request));
+  }
+  absl::StatusOr<actor::v1::ListRunsResponse> ListRuns(const actor::v1::ListRunsRequest& request,
+                                                       absl::Duration) override {
+    return Parse<actor::v1::ListRunsResponse>(Next(request));
+  }
 
  private:
   absl::StatusOr<std::string> Next(const google::protobuf::Message& request) {

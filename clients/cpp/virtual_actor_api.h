@@ -43,6 +43,12 @@ class VirtualActorApi {
   // `timeout` includes the request's `wait_ms`.
   virtual absl::StatusOr<actor::v1::ActorStatus> GetActorStatus(const actor::v1::GetActorStatusRequest& request,
                                                                 absl::Duration timeout) = 0;
+  // A workflow's run. `timeout` includes the request's `wait_ms`.
+  virtual absl::StatusOr<actor::v1::GetRunResponse> GetRun(const actor::v1::GetRunRequest& request,
+                                                           absl::Duration timeout) = 0;
+  // A page of a workflow's runs.
+  virtual absl::StatusOr<actor::v1::ListRunsResponse> ListRuns(const actor::v1::ListRunsRequest& request,
+                                                               absl::Duration timeout) = 0;
 };
 
 }  // namespace troupe

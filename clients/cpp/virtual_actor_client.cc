@@ -172,6 +172,16 @@ absl::StatusOr<actor::v1::ActorStatus> VirtualActorClient::GetActorStatus(
   return calls_->Call(&VirtualStub::GetActorStatus, request, {timeout});
 }
 
+absl::StatusOr<actor::v1::GetRunResponse> VirtualActorClient::GetRun(const actor::v1::GetRunRequest& request,
+                                                                     absl::Duration timeout) {
+  return calls_->Call(&VirtualStub::GetRun, request, {timeout});
+}
+
+absl::StatusOr<actor::v1::ListRunsResponse> VirtualActorClient::ListRuns(const actor::v1::ListRunsRequest& request,
+                                                                         absl::Duration timeout) {
+  return calls_->Call(&VirtualStub::ListRuns, request, {timeout});
+}
+
 void VirtualActorClient::CancelCalls() { calls_->CancelCalls(); }
 
 }  // namespace troupe

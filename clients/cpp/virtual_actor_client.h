@@ -71,6 +71,10 @@ class VirtualActorClient final : public VirtualActorApi {
                                                            absl::Duration timeout) override;
   absl::StatusOr<actor::v1::ActorStatus> GetActorStatus(const actor::v1::GetActorStatusRequest& request,
                                                         absl::Duration timeout) override;
+  absl::StatusOr<actor::v1::GetRunResponse> GetRun(const actor::v1::GetRunRequest& request,
+                                                   absl::Duration timeout) override;
+  absl::StatusOr<actor::v1::ListRunsResponse> ListRuns(const actor::v1::ListRunsRequest& request,
+                                                       absl::Duration timeout) override;
 
   // Fails the calls in flight with CANCELLED. Later calls are not affected.
   void CancelCalls();

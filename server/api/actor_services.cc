@@ -89,6 +89,14 @@ absl::Status Authorize(const FilterContext& context, actor1::DeleteActorRequest&
   return Need(context, AccessKind::kManage, request.actor());
 }
 
+absl::Status Authorize(const FilterContext& context, actor1::GetRunRequest& request) {
+  return Need(context, AccessKind::kCallOrInspect, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ListRunsRequest& request) {
+  return Need(context, AccessKind::kCallOrInspectPrefix, PrefixOfActorType(request.type()));
+}
+
 absl::Status Authorize(const FilterContext& context, actor1::ThrottleRequest& request) {
   return NeedForCall(context, AccessKind::kThrottle, absl::StrCat(kLimiterActorType, ":", request.limiter()));
 }
@@ -222,6 +230,16 @@ void ServeActorStatus(const ApiCall& call, const actor1::GetActorStatusRequest& 
       .GetActorStatus(request, call.rpc->timeout(), FinishRedacted<actor1::ActorStatus>(call));
 }
 
+void ServeRun(const ApiCall& call, const actor1::GetRunRequest& request) {
+  ServiceOf(call.backend, ServiceTag<ActorInspector>())
+      .GetRun(request, call.rpc->timeout(), FinishRedacted<actor1::GetRunResponse>(call));
+}
+
+void ServeRunListing(const ApiCall& call, const actor1::ListRunsRequest& request) {
+  ServiceOf(call.backend, ServiceTag<ActorInspector>())
+      .ListRuns(request, TimeoutOf(call.rpc->timeout()), FinishRedacted<actor1::ListRunsResponse>(call));
+}
+
 ApiService ActorRpcs() {
   const RpcMethod calling{
       .calls_actor = true,
@@ -280,6 +298,9 @@ ApiService VirtualActorRpcs() {
        HttpBinding{"POST /api/v1/virtual/delete"}},
       {"ForgetType", Unary<&ActorInspector::ForgetType>(), allow::kAdminAction, operating,
        HttpBinding{"POST /api/v1/virtual/forget"}},
+      {"GetRun", Unary<ServeRun, Authorize>(), allow::kGranted, polling,
+       HttpBinding{"GET /api/v1/virtual/run", kInspectionRoutes}},
+      {"ListRuns", Unary<ServeRunListing, Authorize>(), allow::kGranted, reading},
       {"Throttle", Unary<&RateLimiters::Throttle, Authorize>(), allow::kGranted},
   };
   return {"troupe.actor.v1.VirtualActorService", ServiceHealth::kWithStore, rows};

@@ -18,6 +18,13 @@ std::string PublicTextOfCall(const absl::Status& error, const CallError& details
   return details.reason() == CallError::APPLICATION ? PublicErrorText(error.code(), text) : std::string(text);
 }
 
+// A function that lets a step's error escape fails with its whole text, including an uncaught exception or a cause.
+void RedactErrorOfRun(actor::v1::Run& run) {
+  if (!run.has_error()) return;
+  actor::v1::Run::Error& error = *run.mutable_error();
+  error.set_message(PublicErrorText(static_cast<absl::StatusCode>(error.code()), error.message()));
+}
+
 }  // namespace
 
 std::shared_ptr<const Permissions> PermissionsOfCaller(AccessControl& access, const RpcCall& call) {
@@ -59,6 +66,30 @@ void Redact(const Permissions& caller, actor::v1::ActorStatus& status) {
 void Redact(const Permissions& caller, actor::v1::ListVirtualActorsResponse& page) {
   for (actor::v1::ListVirtualActorsResponse::Summary& summary : *page.mutable_summaries()) {
     if (!summary.last_error().empty() && !caller.CanInspect(summary.actor())) summary.set_last_error(kRedactedError);
+  }
+}
+
+void Redact(const Permissions& caller, actor::v1::GetRunResponse& response) {
+  if (caller.CanInspect(response.run().actor())) return;
+  response.set_values_withheld(true);
+  actor::v1::Run& run = *response.mutable_run();
+  run.clear_input_json();
+  for (actor::v1::Run::Entry& entry : *run.mutable_entries()) {
+    entry.clear_result_json();
+    if (entry.has_error()) entry.mutable_error()->clear_message();
+  }
+  for (actor::v1::Run::Signal& signal : *run.mutable_unread_signals()) signal.clear_value_json();
+  RedactErrorOfRun(run);
+  if (!response.function_error().empty()) response.set_function_error(kRedactedError);
+  if (!response.dead_letter_error().empty()) response.set_dead_letter_error(kRedactedError);
+  for (actor::v1::GetRunResponse::Step& step : *response.mutable_steps()) {
+    if (!step.error().empty()) step.set_error(kRedactedError);
+  }
+}
+
+void Redact(const Permissions& caller, actor::v1::ListRunsResponse& page) {
+  for (actor::v1::Run& run : *page.mutable_runs()) {
+    if (!caller.CanInspect(run.actor())) RedactErrorOfRun(run);
   }
 }
 

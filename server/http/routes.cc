@@ -142,7 +142,7 @@ void ServeUnknownVirtual(const RouteCall& call) {
         MethodNotAllowed("POST", name == "replay" ? "dead letters are replayed by POST" : "this needs POST"));
   }
   call.Answer(NoSuchPath(Quoted(name, kMaxQuotedParameterBytes),
-                         "types, actors, describe, status, events, dead_letters, replay, delete, forget"));
+                         "types, actors, describe, status, events, dead_letters, run, replay, delete, forget"));
 }
 
 void ServeUnknownMessaging(const RouteCall& call) {

@@ -12,7 +12,6 @@
 #include "apps/cli/commands/actors/actor_types.h"
 #include "apps/cli/commands/cluster/run_cluster.h"
 #include "apps/cli/commands/command_call.h"
-#include "apps/cli/commands/workflows/workflow_run.h"
 #include "apps/cli/shell/help.h"
 #include "clients/cpp/virtual_actor_api.h"
 #include "support/text.h"
@@ -116,6 +115,14 @@ std::vector<std::string> VirtualMessages(const std::string& name, VirtualActorAp
     for (const std::string& message : MessageNames(type)) words.push_back(AsWord(message));
   }
   return words;
+}
+
+// Whether the type has the public methods of a run. That is only a hint, since an ordinary type may have them too.
+bool IsWorkflowType(const actor::v1::VirtualTypeInfo& type) {
+  const auto accepts = [&](const std::string& name) {
+    return std::ranges::count(type.messages(), name, &actor::v1::MessageType::name) > 0;
+  };
+  return accepts("start") && accepts("signal") && accepts("cancel");
 }
 
 std::vector<std::string> WorkflowTypes(VirtualActorApi& api) {

@@ -29,6 +29,27 @@ void ActorInspector::Run(const Request& request, Duration timeout, Done<Response
                            Holding<Response>(inspection.memory, std::move(done)));
 }
 
+template <typename Request, typename Response>
+void ActorInspector::RunLongPoll(Request request, Duration timeout, Done<Response> done) {
+  if (request.wait_ms() > kMaxStatusWaitMs) {
+    return done(absl::InvalidArgumentError(
+        absl::StrCat("wait_ms is at most ", kMaxStatusWaitMs, "; repeat the call to wait longer")));
+  }
+  const durable::StatusBudget& budget = runtime_.status_budget();
+  ReadReservation charge =
+      (request.wait_ms() > 0 ? budget.waiting_calls : budget.other_calls).TryReserve(1, &kStatusCalls);
+  if (charge == nullptr) {
+    return done(absl::ResourceExhaustedError("this node has too many status calls in flight: retry later"));
+  }
+  const Duration wait = absl::Milliseconds(request.wait_ms());
+  timeout = TimeoutOf(timeout == absl::InfiniteDuration() ? wait + kDefaultTimeout : timeout);
+  // The request is kept during the wait, and the client could have made it large.
+  request.DiscardUnknownFields();
+  request.set_wait_ms(static_cast<uint32_t>(
+      absl::ToInt64Milliseconds(std::clamp(kStatusWaitShare * timeout, absl::ZeroDuration(), wait))));
+  Run(request, timeout, Holding<Response>(std::move(charge), std::move(done)));
+}
+
 void ActorInspector::ListTypes(const actor::v1::ListTypesRequest& request, Duration timeout,
                                Done<actor::v1::ListTypesResponse> done) {
   Run(request, timeout, std::move(done));
@@ -46,24 +67,7 @@ void ActorInspector::DescribeActor(const actor::v1::DescribeActorRequest& reques
 
 void ActorInspector::GetActorStatus(const actor::v1::GetActorStatusRequest& request, Duration timeout,
                                     Done<actor::v1::ActorStatus> done) {
-  if (request.wait_ms() > kMaxStatusWaitMs) {
-    return done(absl::InvalidArgumentError(
-        absl::StrCat("wait_ms is at most ", kMaxStatusWaitMs, "; repeat the call to wait longer")));
-  }
-  const durable::StatusBudget& budget = runtime_.status_budget();
-  ReadReservation charge =
-      (request.wait_ms() > 0 ? budget.waiting_calls : budget.other_calls).TryReserve(1, &kStatusCalls);
-  if (charge == nullptr) {
-    return done(absl::ResourceExhaustedError("this node has too many status calls in flight: retry later"));
-  }
-  const Duration wait = absl::Milliseconds(request.wait_ms());
-  timeout = TimeoutOf(timeout == absl::InfiniteDuration() ? wait + kDefaultTimeout : timeout);
-  actor::v1::GetActorStatusRequest bounded;
-  bounded.set_actor(request.actor());
-  if (request.has_after_version()) bounded.set_after_version(request.after_version());
-  bounded.set_wait_ms(static_cast<uint32_t>(
-      absl::ToInt64Milliseconds(std::clamp(kStatusWaitShare * timeout, absl::ZeroDuration(), wait))));
-  Run(bounded, timeout, Holding<actor::v1::ActorStatus>(std::move(charge), std::move(done)));
+  RunLongPoll(request, timeout, std::move(done));
 }
 
 void ActorInspector::ReadEvents(const actor::v1::ReadEventsRequest& request, Duration timeout,
@@ -88,6 +92,16 @@ void ActorInspector::DeleteActor(const actor::v1::DeleteActorRequest& request, D
 
 void ActorInspector::ForgetType(const actor::v1::ForgetTypeRequest& request, Duration timeout,
                                 Done<actor::v1::ForgetTypeResponse> done) {
+  Run(request, timeout, std::move(done));
+}
+
+void ActorInspector::GetRun(const actor::v1::GetRunRequest& request, Duration timeout,
+                            Done<actor::v1::GetRunResponse> done) {
+  RunLongPoll(request, timeout, std::move(done));
+}
+
+void ActorInspector::ListRuns(const actor::v1::ListRunsRequest& request, Duration timeout,
+                              Done<actor::v1::ListRunsResponse> done) {
   Run(request, timeout, std::move(done));
 }
 

@@ -39,10 +39,16 @@ class ActorInspector {
                    Done<actor::v1::DeleteActorResponse> done);
   void ForgetType(const actor::v1::ForgetTypeRequest& request, Duration timeout,
                   Done<actor::v1::ForgetTypeResponse> done);
+  // The timeout is as for GetActorStatus. The response has all values, whatever the caller's permissions are.
+  void GetRun(const actor::v1::GetRunRequest& request, Duration timeout, Done<actor::v1::GetRunResponse> done);
+  void ListRuns(const actor::v1::ListRunsRequest& request, Duration timeout, Done<actor::v1::ListRunsResponse> done);
 
  private:
   template <typename Request, typename Response>
   void Run(const Request& request, Duration timeout, Done<Response> done);
+  // For a request with `wait_ms`.
+  template <typename Request, typename Response>
+  void RunLongPoll(Request request, Duration timeout, Done<Response> done);
 
   Cluster& cluster_;
   Router& router_;

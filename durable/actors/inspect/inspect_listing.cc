@@ -1,4 +1,4 @@
-// Lists the stored actors.
+// Lists the stored actors, and the runs of a workflow.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -21,6 +21,7 @@
 #include "durable/actors/owner/call_checks.h"
 #include "durable/actors/owner/cluster_counts.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/workflows/json_run.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe::durable {
@@ -178,16 +179,18 @@ Task<SummaryPage> SummarizeCandidates(Inspection inspection, api::ListVirtualAct
   co_return co_await SummarizeAll(inspection, request, last);
 }
 
-// A token is the hash tag of the last actor that was visited.
+// The token of a sorted listing is the hash tag of the last actor that was visited.
+bool IsSortedToken(const std::string& token, const std::string& type) {
+  return token.empty() || (token.starts_with("{" + type + ":") && token.size() < kMaxKeyBytes / 2);
+}
+
 Task<api::ListVirtualActorsResponse> ListSorted(Inspection inspection, api::ListVirtualActorsRequest request,
                                                 std::string token) {
   if (absl::Status valid = inspection.CheckType(request.type()); !valid.ok()) co_return valid;
   if (request.id_prefix().size() > kMaxVirtualIdBytes) {
     co_return absl::InvalidArgumentError(absl::StrCat("id_prefix has at most ", kMaxVirtualIdBytes, " bytes"));
   }
-  if (!token.empty() && (!token.starts_with("{" + request.type() + ":") || token.size() >= kMaxKeyBytes / 2)) {
-    co_return InvalidPageTokenError();
-  }
+  if (!IsSortedToken(token, request.type())) co_return InvalidPageTokenError();
   const auto summarize = request.needing_attention() ? &SummarizeCandidates : &SummarizeAll;
   absl::StatusOr<SummaryPage> page = co_await summarize(inspection, request, token);
   if (!page.ok()) co_return page.status();
@@ -202,6 +205,29 @@ Task<api::ListVirtualActorsResponse> ListSorted(Inspection inspection, api::List
     *response.add_summaries() = std::move(summary);
   }
   co_return response;
+}
+
+// Fails only if the actor is no run, which shows that its type is no workflow.
+absl::Status AddListedRun(const api::ListRunsRequest& request, const PageEntry& row, api::ListRunsResponse& response) {
+  pb::ActorHead head;
+  if (!head.ParseFromString(row.record.value)) {
+    response.add_unreadable(std::string(UnparsableRow(row.key).message()));
+    return absl::OkStatus();
+  }
+  // The run has been deleted, or its first message is still queued.
+  if (!head.has_state()) return absl::OkStatus();
+  absl::StatusOr<ConvertedRun> converted =
+      RunFromJson(ActorOfKey(row.key).value_or(""), StoredPayloadOf(head.state()).json(), RunDetail::kSummary);
+  if (absl::IsFailedPrecondition(converted.status())) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(converted.status().message(), "; use troupe actor list for this type"));
+  }
+  if (!converted.ok()) {
+    response.add_unreadable(std::string(converted.status().message()));
+  } else if (request.statuses().empty() || std::ranges::count(request.statuses(), converted->run.status()) > 0) {
+    *response.add_runs() = std::move(converted->run);
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -227,6 +253,34 @@ Task<api::ListVirtualActorsResponse> Inspect(Inspection inspection, api::ListVir
     if (!IsReservedActorType(TypeOfActor(name))) response.add_actors(std::move(name));
   }
   response.set_next_page_token(absl::WebSafeBase64Escape(SkipReservedType(page->next_token)));
+  co_return response;
+}
+
+Task<api::ListRunsResponse> Inspect(Inspection inspection, api::ListRunsRequest request) {
+  if (absl::Status valid = inspection.CheckType(request.type()); !valid.ok()) co_return valid;
+  std::string token;
+  if (!absl::WebSafeBase64Unescape(request.page_token(), &token) || !IsSortedToken(token, request.type())) {
+    co_return InvalidPageTokenError();
+  }
+  for (const int status : request.statuses()) {
+    if (status != api::Run::STATUS_UNSPECIFIED && api::Run::Status_IsValid(status)) continue;
+    co_return absl::InvalidArgumentError(absl::StrCat("statuses has ", status, ", which is not the status of a run"));
+  }
+  api::ListVirtualActorsRequest actors;
+  actors.set_type(request.type());
+  actors.set_page_size(request.page_size());
+  Future<Page> pending = inspection.router.List(SortedRows(actors, HeadPrefix(""), token), inspection.TimeLeft());
+  absl::StatusOr<Page> heads = co_await std::move(pending);
+  if (!heads.ok()) co_return heads.status();
+  api::ListRunsResponse response;
+  if (heads->next_after.has_value()) {
+    response.set_next_page_token(absl::WebSafeBase64Escape(TagOfActorRow(*heads->next_after)));
+  }
+  for (const PageEntry& row : heads->entries) {
+    if (absl::Status added = AddListedRun(request, row, response); !added.ok()) co_return added;
+  }
+  std::sort(response.mutable_runs()->pointer_begin(), response.mutable_runs()->pointer_end(),
+            [](const api::Run* first, const api::Run* second) { return first->actor() < second->actor(); });
   co_return response;
 }
 

@@ -30,11 +30,6 @@ constexpr Duration kStatusHostWait = absl::Milliseconds(500);
 // A larger payload would hold up the task runner, which also loads actors.
 constexpr size_t kMaxRenderedInPlace = 64 << 10;
 
-struct StatusReading {
-  api::ActorStatus status;
-  bool has_stored_work = false;
-};
-
 Future<api::Reply> AskOwnerAbout(const Inspection& inspection, const std::string& name, pb::OwnerCall::Kind kind,
                                  Instant deadline, uint64_t version = 0) {
   pb::OwnerCall call;
@@ -64,6 +59,7 @@ StatusReading StatusOfHead(const std::string& name, const StoredHead& stored, co
   for (const std::string* error : {&head.inbox().error(), &head.suspension().error(), &head.outbox().error()}) {
     if (status.last_error().empty()) status.set_last_error(*error);
   }
+  reading.obstacle = head.has_suspension() ? head.suspension().error() : status.last_error();
   return reading;
 }
 
@@ -179,33 +175,39 @@ Task<> AddJsonToStatus(Inspection inspection, api::ActorStatus& status) {
 
 }  // namespace
 
-Task<api::ActorStatus> Inspect(Inspection inspection, api::GetActorStatusRequest request) {
-  const std::string& name = request.actor();
+Task<StatusReading> AwaitStatus(Inspection inspection, std::string name, const StatusWait& wait) {
   if (absl::Status valid = inspection.CheckActor(name); !valid.ok()) co_return valid;
   if (!inspection.runtime.hosts().IsDurable(TypeOfActor(name)).value_or(true)) {
     co_return absl::FailedPreconditionError(QuotedExcerpt(name) +
                                             " is not durable, so it has no status; ask it instead");
   }
-  const Instant wait_end = inspection.Now() + absl::Milliseconds(request.wait_ms());
-  const bool awaits_commit = request.has_after_version();
-  const pb::OwnerCall::Kind wait = awaits_commit ? pb::OwnerCall::AWAIT_COMMIT : pb::OwnerCall::AWAIT_IDLE;
+  const Instant wait_end = inspection.Now() + wait.time;
+  const pb::OwnerCall::Kind kind = wait.for_commits ? pb::OwnerCall::AWAIT_COMMIT : pb::OwnerCall::AWAIT_IDLE;
   while (true) {
     uint64_t seen_version = 0;
     {
       absl::StatusOr<StatusReading> reading = co_await ReadActorStatus(inspection, name);
       if (!reading.ok()) co_return reading.status();
-      const bool done = awaits_commit ? reading->status.version() != request.after_version() : reading->status.idle();
-      if (done || inspection.Now() >= wait_end) {
-        co_await AddJsonToStatus(inspection, reading->status);
-        co_return std::move(reading->status);
-      }
-      if (awaits_commit || reading->has_stored_work) seen_version = reading->status.version();
+      if (inspection.Now() >= wait_end || wait.is_over(reading->status)) co_return *std::move(reading);
+      if (wait.for_commits || reading->has_stored_work) seen_version = reading->status.version();
     }
     inspection.memory->reservation = nullptr;
-    const CallResult woken = co_await AskOwnerAbout(inspection, name, wait, wait_end, seen_version);
+    const CallResult woken = co_await AskOwnerAbout(inspection, name, kind, wait_end, seen_version);
     // The wait ends by timing out. If the owner cannot be reached, the next reading says so.
     if (absl::IsResourceExhausted(woken.status())) co_return StatusFailure(woken.status());
   }
+}
+
+Task<api::ActorStatus> Inspect(Inspection inspection, api::GetActorStatusRequest request) {
+  const auto is_over = [&request](const api::ActorStatus& status) {
+    return request.has_after_version() ? status.version() != request.after_version() : status.idle();
+  };
+  const StatusWait wait{
+      .time = absl::Milliseconds(request.wait_ms()), .for_commits = request.has_after_version(), .is_over = is_over};
+  absl::StatusOr<StatusReading> reading = co_await AwaitStatus(inspection, request.actor(), wait);
+  if (!reading.ok()) co_return reading.status();
+  co_await AddJsonToStatus(inspection, reading->status);
+  co_return std::move(reading->status);
 }
 
 }  // namespace troupe::durable

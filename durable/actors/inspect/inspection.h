@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -80,17 +81,38 @@ void SetJson(const pb::HostReport& report, const std::vector<actor::v1::StoredPa
 // Leaves the payloads as they are if no host answers.
 Task<> AddJson(Inspection inspection, std::string name, std::vector<actor::v1::StoredPayload*> payloads);
 
+struct StatusReading {
+  // Its payloads have JSON only if they are stored as JSON.
+  actor::v1::ActorStatus status;
+  bool has_stored_work = false;
+  // Why the actor is suspended, or why its inbox or outbox is held up; empty if none is.
+  std::string obstacle = {};
+};
+
+struct StatusWait {
+  Duration time;
+  // Whether to read the status again after each commit, or else when the actor is idle.
+  bool for_commits;
+  std::function<bool(const actor::v1::ActorStatus&)> is_over;
+};
+
+// Returns the first status of a durable actor that ends the wait, or the status at the end of its time.
+Task<StatusReading> AwaitStatus(Inspection inspection, std::string name, const StatusWait& wait);
+
 // inspect_types.cc
 Task<actor::v1::ListTypesResponse> Inspect(Inspection inspection, actor::v1::ListTypesRequest request);
 Task<actor::v1::ForgetTypeResponse> Inspect(Inspection inspection, actor::v1::ForgetTypeRequest request);
 // inspect_listing.cc
 Task<actor::v1::ListVirtualActorsResponse> Inspect(Inspection inspection, actor::v1::ListVirtualActorsRequest request);
+Task<actor::v1::ListRunsResponse> Inspect(Inspection inspection, actor::v1::ListRunsRequest request);
 // inspect_actor.cc
 Task<actor::v1::DescribeActorResponse> Inspect(Inspection inspection, actor::v1::DescribeActorRequest request);
 Task<actor::v1::ReadEventsResponse> Inspect(Inspection inspection, actor::v1::ReadEventsRequest request);
 Task<actor::v1::DeleteActorResponse> Inspect(Inspection inspection, actor::v1::DeleteActorRequest request);
 // inspect_status.cc
 Task<actor::v1::ActorStatus> Inspect(Inspection inspection, actor::v1::GetActorStatusRequest request);
+// inspect_runs.cc
+Task<actor::v1::GetRunResponse> Inspect(Inspection inspection, actor::v1::GetRunRequest request);
 // inspect_dead_letters.cc
 Task<actor::v1::ListDeadLettersResponse> Inspect(Inspection inspection, actor::v1::ListDeadLettersRequest request);
 Task<actor::v1::ReplayDeadLettersResponse> Inspect(Inspection inspection, actor::v1::ReplayDeadLettersRequest request);

@@ -1,5 +1,4 @@
 // workflow: starts, signals and cancels runs. run_workflow_reads.cc has the subcommands that list and describe them.
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -11,7 +10,6 @@
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/workflows/run_workflow_reads.h"
 #include "apps/cli/commands/workflows/workflow_output.h"
-#include "apps/cli/commands/workflows/workflow_run.h"
 #include "apps/cli/shell/json_fields.h"
 #include "support/encoding.h"
 #include "support/text.h"
@@ -74,18 +72,24 @@ struct RunBeforeTell {
 };
 
 RunBeforeTell CheckRunBeforeTell(CommandCall call) {
-  const std::string actor = RunActorOf(call.invocation);
-  const absl::StatusOr<actor::v1::ActorStatus> status = ReadRunStatus(call, actor);
+  // While the actor is not idle, its start may be on the way. That is asked first, or a start that is handled between
+  // the two requests would be missed by both.
+  actor::v1::GetActorStatusRequest status_request;
+  status_request.set_actor(RunActorOf(call.invocation));
+  const auto status = call.virtual_actors->GetActorStatus(status_request, call.invocation.settings.timeout);
   if (call.print.interrupted()) return {.refusal = call.print.Interrupted()};
   // The tell may succeed all the same, and otherwise its error says more.
   if (!status.ok()) return {};
-  // While the actor is not idle, its start may be on the way.
-  if (!status->has_state()) return {.not_started = status->idle()};
-  const absl::StatusOr<WorkflowRun> run = ParseWorkflowRun(actor, status->state().json());
-  if (!run.ok()) return {.refusal = RunUnreadable(call, run.status())};
-  if (!run->finished()) return {.not_started = run->status == "pending" && status->idle()};
-  const std::string error =
-      absl::StrCat("the run ", Escaped(actor), " has finished (", run->status, "); nothing was sent");
+  actor::v1::GetRunRequest request;
+  request.set_actor(status_request.actor());
+  const auto found = call.virtual_actors->GetRun(request, call.invocation.settings.timeout);
+  if (call.print.interrupted()) return {.refusal = call.print.Interrupted()};
+  if (IsUnreadableRun(found.status())) return {.refusal = RunUnreadable(call, found.status())};
+  if (!found.ok()) return {.not_started = status->idle() && absl::IsNotFound(found.status())};
+  const actor::v1::Run& run = found->run();
+  if (!RunHasFinished(run)) return {.not_started = status->idle() && run.status() == actor::v1::Run::PENDING};
+  const std::string error = absl::StrCat("the run ", Escaped(run.actor()), " has finished (",
+                                         RunStatusName(run.status()), "); nothing was sent");
   return {.refusal = call.print.Error(error, ExitCode::kNo)};
 }
 
@@ -141,7 +145,7 @@ absl::Status CheckWorkflowWords(Invocation& invocation) {
     if (key.empty()) return wrong("--idempotency-key is empty");
   }
   for (const std::string& status : invocation.ValuesOf("--status")) {
-    if (std::ranges::count(kRunStatuses, status) > 0) continue;
+    if (RunStatusNamed(status).has_value()) continue;
     return wrong("--status must be pending, running, completed, failed or cancelled, not ",
                  Quoted(status, kMaxShownValueBytes));
   }

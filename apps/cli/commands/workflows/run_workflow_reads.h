@@ -16,8 +16,9 @@ std::string RunActorOf(const Invocation& invocation);
 // Zero without --wait, infinite for --wait without a time, and nullopt if the time is invalid.
 std::optional<absl::Duration> RunWaitTimeOf(const Invocation& invocation);
 
-absl::StatusOr<actor::v1::ActorStatus> ReadRunStatus(CommandCall call, const std::string& actor);
-// Prints an error of ParseWorkflowRun with its remedy, and returns the exit code.
+// Whether an error of GetRun means that the actor's state is not that of a run, or is malformed.
+bool IsUnreadableRun(const absl::Status& error);
+// Prints such an error with its remedy, and returns the exit code.
 ExitCode RunUnreadable(CommandCall call, const absl::Status& error);
 // Prints that the command's run does not exist, and returns kNo.
 ExitCode NoSuchRun(CommandCall call);

@@ -3,10 +3,7 @@
 
 #include <sstream>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
-#include "apps/cli/commands/workflows/workflow_waits.h"
 #include "apps/cli/fake_actor_api.h"
 #include "apps/cli/fake_api.h"
 #include "apps/cli/fake_placement_api.h"
@@ -27,15 +24,10 @@ using testing::IsEmpty;
 using testing::Not;
 using testing::SizeIs;
 
-// An ActorStatus of an idle actor with this state.
-std::string StatusWithState(const std::string& json, int version = 1) {
-  return absl::StrCat("idle: true version: ", version, " state { json: \"", absl::CEscape(json), "\" }");
-}
-
-std::string StatusOfRun(const std::string& status, const std::string& members = "", int version = 1) {
-  return StatusWithState(absl::StrCat(R"({"workflow":1,"status":")", status, R"(","input":{"n":1},"started_ms":1000)",
-                                      members.empty() ? "" : ",", members, "}"),
-                         version);
+// A GetRunResponse whose run has these further fields.
+std::string FoundRun(const std::string& status, const std::string& fields = "") {
+  return absl::StrCat(R"(run { actor: "order:17" input_json: '{"n":1}' started_ms: 1000 status: )", status, " ", fields,
+                      " } ");
 }
 
 class WorkflowCommandsTest : public testing::Test {
@@ -57,8 +49,10 @@ class WorkflowCommandsTest : public testing::Test {
     return out.str() + "|" + err.str() + "|" + std::to_string(code);
   }
 
-  // A DescribeActorResponse of an actor that has a worker.
-  const std::string hosted_ = R"(host: "n1" )";
+  // An ActorStatus.
+  const std::string idle_ = "idle: true";
+  const std::string pending_ = R"(run { actor: "order:17" status: PENDING })";
+  const absl::Status no_run_ = absl::NotFoundError("there is no run");
   FakeApi api_;
   FakeActorApi actors_;
   FakePlacementApi placement_;
@@ -72,7 +66,7 @@ TEST_F(WorkflowCommandsTest, StartSignalAndCancelCallTheMethodsOfTheRun) {
             R"(actor: "order:17" message: "start" json: "{\"input\":{\"n\": 1.10}}")");
   EXPECT_EQ(actors_.asks.at(1).json(), R"({"input":null})");
 
-  virtual_.answers = {StatusOfRun("running"), StatusOfRun("running")};
+  virtual_.answers = {idle_, FoundRun("RUNNING"), idle_, FoundRun("RUNNING")};
   EXPECT_EQ(Do("workflow signal order 17 approve - --idempotency-key=k", "true"),
             "OK  sent the signal approve to order:17\n||0");
   EXPECT_EQ(Do("workflow cancel order 17"), "OK  requested the cancellation of order:17\n||0");
@@ -120,35 +114,42 @@ TEST_F(WorkflowCommandsTest, AFailedStartHasARemedy) {
 
 TEST_F(WorkflowCommandsTest, SendsNothingThatTheRunWouldDrop) {
   for (const char* command : {"workflow signal order 17 approve", "workflow cancel order 17"}) {
-    virtual_.answers = {StatusOfRun("completed"), StatusWithState(R"({"items":[]})")};
+    virtual_.answers = {idle_, FoundRun("COMPLETED"), idle_,
+                        absl::FailedPreconditionError("not the run of a workflow")};
     EXPECT_EQ(Do(command), "|error: the run order:17 has finished (completed); nothing was sent\n|1");
     EXPECT_THAT(Do(command), AllOf(HasSubstr("not the run of a workflow"), EndsWith("|1")));
   }
-  virtual_.answers = {std::string("idle: true"), StatusOfRun("pending")};
+  virtual_.answers = {idle_, no_run_, idle_, pending_};
   for (int i = 0; i < 2; ++i) {
     EXPECT_THAT(Do("workflow cancel order 17"), AllOf(HasSubstr("has not been started"), EndsWith("|1")));
   }
   EXPECT_THAT(actors_.tells, IsEmpty());
 }
 
+TEST_F(WorkflowCommandsTest, CancelsARunWhoseStartMayBeQueued) {
+  virtual_.answers = {std::string("queued: 1"), pending_};
+  EXPECT_THAT(Do("workflow cancel order 17"), EndsWith("||0"));
+  EXPECT_THAT(actors_.tells, SizeIs(1));
+}
+
 TEST_F(WorkflowCommandsTest, SignalsARunThatHasNotStartedOrCannotBeRead) {
-  virtual_.answers = {std::string("idle: true"), absl::UnavailableError("no leader")};
+  virtual_.answers = {idle_, no_run_, absl::UnavailableError("no leader")};
   EXPECT_THAT(Do("workflow signal order 17 approve"), EndsWith("keeps the signal until then\n|0"));
   EXPECT_THAT(Do("workflow signal order 17 approve"), EndsWith("||0"));
   EXPECT_THAT(actors_.tells, SizeIs(2));
 }
 
 TEST_F(WorkflowCommandsTest, DescribesEveryKindOfFinishedEntry) {
-  virtual_.answers = {StatusOfRun("completed", R"("ended_ms":9000,"epoch":2,"result":"ok","cancel":{},"log":[
-      {"kind":"call","name":"shop.charge","done_ms":2000,"result":12345678901234567890123},
-      {"kind":"call","name":"shop.ship","done_ms":3000,"error":{"code":"NOT_FOUND","message":"no address"}},
-      {"kind":"signal","name":"approve","done_ms":4000,"result":null},
-      {"kind":"signal","name":"pay","until_ms":5000,"done_ms":5000,"timed_out":true},
-      {"kind":"sleep","until_ms":6000,"done_ms":6000},
-      {"kind":"changed","name":"v2"},
-      {"kind":"sleep","done_ms":7000,"error":{"code":"CANCELLED","message":"by request"}},
-      {"kind":"later","done_ms":8000},
-      {"kind":"call","name":"shop.mail"}])")};
+  virtual_.answers = {FoundRun("COMPLETED", R"(ended_ms: 9000 epoch: 2 result_json: '"ok"' cancel_requested: true
+      entries { kind: CALL name: "shop.charge" done_ms: 2000 result_json: "12345678901234567890123" }
+      entries { kind: CALL name: "shop.ship" done_ms: 3000 error { code: 5 message: "no address" } }
+      entries { kind: SIGNAL name: "approve" done_ms: 4000 result_json: "null" }
+      entries { kind: SIGNAL name: "pay" until_ms: 5000 done_ms: 5000 timed_out: true }
+      entries { kind: SLEEP until_ms: 6000 done_ms: 6000 }
+      entries { kind: CHANGED name: "v2" }
+      entries { kind: SLEEP done_ms: 7000 error { code: 1 message: "by request" } }
+      entries { done_ms: 8000 }
+      entries { kind: CALL name: "shop.mail" })")};
   EXPECT_EQ(Do("workflow describe order 17"), R"(Run        order:17
 Status     completed
 Cancel     requested
@@ -164,7 +165,7 @@ ENTRY  KIND     NAME         STATE      FINISHED                  RESULT
     4  sleep    -            done       1970-01-01T00:00:06.000Z  -
     5  changed  v2           done       -                         -
     6  sleep    -            cancelled  1970-01-01T00:00:07.000Z  CANCELLED: by request
-    7  later    -            done       1970-01-01T00:00:08.000Z  -
+    7  unknown  -            done       1970-01-01T00:00:08.000Z  -
     8  call     shop.mail    abandoned  -                         -
 Result     "ok"
 ||0)");
@@ -172,17 +173,17 @@ Result     "ok"
 }
 
 TEST_F(WorkflowCommandsTest, DescribesEveryKindOfWait) {
-  const std::string run = StatusOfRun("running", R"("signals":[{"name":"tip","value":5}],"log":[)"
-                                                 R"({"kind":"call","name":"shop.charge"},)"
-                                                 R"({"kind":"call","name":"mail.send"},)"
-                                                 R"({"kind":"signal","name":"approve","until_ms":99999999999000},)"
-                                                 R"({"kind":"signal","name":"pay"},)"
-                                                 R"({"kind":"sleep","until_ms":2000},)"
-                                                 R"({"kind":"call","name":"shop.ship","unsent":true}])");
-  const std::deque<absl::StatusOr<std::string>> answers = {
-      run + " dead_letter_count: 1", std::string(R"(inbox { failures: 1 last_error: "bug" })"),
-      hosted_ + R"(inbox { failures: 2 last_error: "bank down" })", absl::NotFoundError("unknown type")};
-  virtual_.answers = answers;
+  const std::string run = FoundRun("RUNNING", R"(unread_signals { name: "tip" value_json: "5" }
+      entries { kind: CALL name: "shop.charge" }
+      entries { kind: CALL name: "mail.send" }
+      entries { kind: SIGNAL name: "approve" until_ms: 99999999999000 }
+      entries { kind: SIGNAL name: "pay" }
+      entries { kind: SLEEP until_ms: 2000 }
+      entries { kind: CALL name: "shop.ship" unsent: true })");
+  const std::string answer = run + R"(dead_letters: 1 no_worker: true function_attempt: 2 function_error: "bug"
+      steps { entry: 0 actor: "shop:order:17/1000.0.0" attempt: 3 error: "bank down" }
+      steps { entry: 1 actor: "mail:order:17/1000.0.1" no_worker: true })";
+  virtual_.answers = {answer, answer};
   const std::string text = Do("workflow describe order 17 -o plain");
   EXPECT_THAT(
       text,
@@ -197,9 +198,8 @@ TEST_F(WorkflowCommandsTest, DescribesEveryKindOfWait) {
   EXPECT_THAT(text, EndsWith("Waiting\tfor the signal pay, without a timeout\n"
                              "Waiting\tfor a sleep to end at 1970-01-01T00:00:02.000Z (overdue)\n"
                              "Waiting\tfor 1 step, not inspected\n||0"));
-  EXPECT_EQ(virtual_.requests.at(2), R"(actor: "shop:order:17/1000.0.0")");
+  EXPECT_THAT(virtual_.requests, ElementsAre(R"(actor: "order:17" attempts: true)"));
 
-  virtual_.answers = answers;
   EXPECT_THAT(
       Do("workflow describe order 17 -o json"),
       EndsWith(R"("signals":[{"name":"tip","value":5}],"waiting":[{"for":"worker","name":"order"},)"
@@ -214,43 +214,40 @@ TEST_F(WorkflowCommandsTest, DescribesEveryKindOfWait) {
 }
 
 TEST_F(WorkflowCommandsTest, ShowsWhyTheFunctionDoesNotRun) {
-  virtual_.answers = {StatusOfRun("running", R"("turn_error":"KeyError")"),
-                      hosted_,
-                      StatusOfRun("running"),
-                      hosted_ + R"(suspended: "entry 0 differs")",
-                      std::string("queued: 1"),
-                      hosted_};
+  virtual_.answers = {FoundRun("RUNNING") + R"(function_error: "KeyError")", pending_};
   EXPECT_THAT(Do("workflow describe order 17"), EndsWith("of the workflow's function; KeyError\n||0"));
-  EXPECT_THAT(Do("workflow describe order 17"), EndsWith("of the workflow's function; entry 0 differs\n||0"));
   EXPECT_EQ(Do("workflow describe order 17 -o plain"),
             "Run\torder:17\nStatus\tpending\nWaiting\tfor its start; only signals have arrived\n||0");
 }
 
-TEST_F(WorkflowCommandsTest, InspectsALimitedNumberOfStepsAndNoneAfterAFailure) {
-  const std::vector<std::string> calls(kMaxInspectedSteps + 5, R"({"kind":"call","name":"shop.pack"})");
-  const std::string run = StatusOfRun("running", absl::StrCat("\"log\":[", absl::StrJoin(calls, ","), "]"));
-  virtual_.answers = {run};
-  EXPECT_THAT(Do("workflow describe order 17"), EndsWith("for 5 steps, not inspected\n||0"));
-  EXPECT_THAT(virtual_.requests, SizeIs(2 + kMaxInspectedSteps));
-
-  virtual_.requests.clear();
-  virtual_.answers = {run, hosted_, absl::PermissionDeniedError("may not call shop")};
+TEST_F(WorkflowCommandsTest, CountsTheStepsThatTheNodeCouldNotRead) {
+  const std::string step = R"(entries { kind: CALL name: "shop.pack" } )";
+  virtual_.answers = {FoundRun("RUNNING", step + step) + R"(steps_error: "no leader")"};
   EXPECT_THAT(
       Do("workflow describe order 17"),
-      EndsWith(
-          "for 25 steps, not inspected\n|note: retries and missing workers may not be shown: may not call shop\n|0"));
-  EXPECT_THAT(virtual_.requests, SizeIs(3));
+      EndsWith("for 2 steps, not inspected\n|note: retries and missing workers may not be shown: no leader\n|0"));
+}
+
+TEST_F(WorkflowCommandsTest, ShowsNoNullForAValueThatIsWithheld) {
+  const std::string answer = R"(values_withheld: true run { actor: "order:17" status: RUNNING
+      entries { kind: CALL name: "shop.pay" done_ms: 1 error { code: 5 } } unread_signals { name: "tip" } })";
+  virtual_.answers = {answer, answer};
+  EXPECT_THAT(Do("workflow describe order 17 -o plain"), AllOf(HasSubstr("Input\t(needs the permission --inspect)\n"),
+                                                               HasSubstr("\tNOT_FOUND\n"), Not(HasSubstr("null"))));
+  EXPECT_THAT(Do("workflow describe order 17 -o json"),
+              AllOf(HasSubstr(R"("values_withheld":true)"), Not(HasSubstr("null"))));
 }
 
 TEST_F(WorkflowCommandsTest, EscapesControlCharactersInEveryFormat) {
   // U+009B and U+2066 need no escape in JSON, but a terminal acts on them.
-  const std::string text = "\"a\\u001b\\n\xc2\x9b\xe2\x81\xa6\"";
-  const std::string error = absl::StrCat(R"({"code":)", text, R"(,"message":)", text, "}");
-  const std::string run = StatusOfRun(
-      "failed", absl::StrCat(R"("error":)", error, R"(,"signals":[{"name":)", text, R"(,"value":)", text,
-                             R"(}],"log":[{"kind":)", text, R"(,"name":)", text, R"(,"result":)", text, "}]"));
+  const std::string text = R"( "a\033\n\302\233\342\201\246" )";
+  const std::string json = R"( '"a\\u001b\\n\302\233\342\201\246"' )";
+  const std::string error = absl::StrCat("error { code: 2 message:", text, "}");
+  const std::string run = FoundRun("FAILED", absl::StrCat(error, " unread_signals { name:", text, "value_json:", json,
+                                                          "} entries { name:", text, "result_json:", json, "}"));
+  const std::string page = absl::StrCat(R"(runs { actor: "order:a\033\n" status: FAILED )", error, "}");
   for (const std::string format : {"table", "plain", "json"}) {
-    virtual_.answers = {run, std::string(R"(actors: "order:a\033\n")"), run};
+    virtual_.answers = {run, page};
     // The fake answers in order, and compilers differ in which operand of + they evaluate first.
     std::string output = Do("workflow describe order 17 --wait -o " + format);
     output += Do("workflow list order -o " + format);
@@ -260,7 +257,7 @@ TEST_F(WorkflowCommandsTest, EscapesControlCharactersInEveryFormat) {
 }
 
 TEST_F(WorkflowCommandsTest, ExplainsARunThatIsMissingOrUnreadable) {
-  virtual_.answers = {std::string("idle: true"), absl::NotFoundError("x"), StatusOfRun("running", R"("log":5)")};
+  virtual_.answers = {no_run_, no_run_, absl::DataLossError(R"(the state of order:17 has a malformed field "log")")};
   EXPECT_EQ(
       Do("workflow describe order 17 --wait"),
       "|error: the run order:17 has not been started, or has expired\n  troupe workflow list order shows the runs\n|1");
@@ -270,58 +267,58 @@ TEST_F(WorkflowCommandsTest, ExplainsARunThatIsMissingOrUnreadable) {
             "state\n|5");
 }
 
-TEST_F(WorkflowCommandsTest, WaitsForEachCommitAndOutlastsAFailover) {
-  virtual_.answers = {StatusOfRun("running", "", 3), StatusOfRun("running", "", 4), absl::UnavailableError("no leader"),
-                      StatusOfRun("completed", R"("ended_ms":2000,"result":7)", 5)};
+TEST_F(WorkflowCommandsTest, WaitsForTheEndAndOutlastsAFailover) {
+  virtual_.answers = {FoundRun("RUNNING"), FoundRun("RUNNING"), absl::UnavailableError("no leader"),
+                      FoundRun("COMPLETED", R"(ended_ms: 2000 result_json: "7")")};
   EXPECT_EQ(Do("workflow start order --wait 17 -o json"),
             R"({"type":"order","id":"17","status":"completed","started_ms":1000,"ended_ms":2000,"input":{"n":1},)"
             R"("epoch":0,"log":[],"signals":[],"waiting":[],"cancel_requested":false,"dead_letters":0,"result":7})"
             "\n||0");
-  EXPECT_THAT(virtual_.requests, ElementsAre(R"(actor: "order:17")", EndsWith("wait_ms: 20000 after_version: 3"),
-                                             EndsWith("after_version: 4"), EndsWith("after_version: 4")));
+  const std::string wait = R"(actor: "order:17" wait_ms: 20000 attempts: true)";
+  EXPECT_THAT(virtual_.requests, ElementsAre(R"(actor: "order:17" attempts: true)", wait, wait, wait));
 }
 
 TEST_F(WorkflowCommandsTest, TheExitCodeOfAWaitSaysHowTheRunHasEnded) {
-  virtual_.answers = {StatusOfRun("failed", R"("error":{"code":"ABORTED","message":"no"})"), StatusOfRun("cancelled"),
-                      StatusOfRun("failed"), StatusOfRun("running"), absl::PermissionDeniedError("revoked")};
+  virtual_.answers = {FoundRun("FAILED", R"(error { code: 10 message: "no" })"), FoundRun("CANCELLED"),
+                      FoundRun("FAILED"), FoundRun("RUNNING"), absl::PermissionDeniedError("revoked")};
   EXPECT_THAT(Do("workflow describe order 17 --wait"), EndsWith("|error: the run failed: ABORTED: no\n|1"));
   EXPECT_THAT(Do("workflow describe order 17 --wait"), EndsWith("|error: the run was cancelled\n|1"));
   EXPECT_THAT(Do("workflow describe order 17"), EndsWith("||0"));
   EXPECT_THAT(Do("workflow describe order 17 --wait"), AllOf(HasSubstr("revoked"), EndsWith("|5")));
 }
 
-TEST_F(WorkflowCommandsTest, PausesIfANodeAnswersEarlyWithTheSameVersion) {
-  // This is both an ActorStatus and a DescribeActorResponse.
-  virtual_.answers.assign(100, std::string(R"(version: 1 state { json: '{"workflow":1,"status":"running"}' })"));
+TEST_F(WorkflowCommandsTest, PausesIfANodeAnswersEarly) {
+  virtual_.answers.assign(100, FoundRun("RUNNING"));
   EXPECT_THAT(Do("workflow describe order 17 --wait=300ms"), EndsWith("the run has not finished, and continues\n|6"));
-  // The first status, at most two waits, and the description of the run's actor.
-  EXPECT_LE(virtual_.requests.size(), 4);
+  // The first request, and at most two waits.
+  EXPECT_LE(virtual_.requests.size(), 3);
 }
 
-TEST_F(WorkflowCommandsTest, ListsRunsAndLeavesOutThoseThatAreGoneOrUnreadable) {
-  virtual_.answers = {std::string(R"(actors: ["order:1", "order:2", "order:3", "order:4"])"), StatusOfRun("running"),
-                      std::string(), StatusWithState(R"({"workflow":1})"),
-                      StatusOfRun("failed", R"("ended_ms":2000,"error":{"code":"ABORTED","message":"no"})")};
+TEST_F(WorkflowCommandsTest, ListsRunsAndNamesThoseThatAreUnreadable) {
+  virtual_.answers = {std::string(R"(runs { actor: "order:1" status: RUNNING started_ms: 1000 }
+      runs { actor: "order:4" status: FAILED started_ms: 1000 ended_ms: 2000 error { code: 10 message: "no" } }
+      unreadable: 'the state of order:3 has a malformed field "status"')")};
   EXPECT_EQ(Do("workflow list order"),
             "ID  STATUS   STARTED                   ENDED                     ERROR\n"
             "1   running  1970-01-01T00:00:01.000Z  -                         -\n"
             "4   failed   1970-01-01T00:00:01.000Z  1970-01-01T00:00:02.000Z  ABORTED: no\n"
             "|note: left out, because the state of order:3 has a malformed field \"status\"\n|0");
   EXPECT_EQ(Do("workflow list order"), "|no runs\n|0");
-  virtual_.answers = {std::string(R"(actors: "other:1")"), StatusWithState("0")};
+  virtual_.answers = {absl::FailedPreconditionError("use troupe actor list for this type")};
   EXPECT_THAT(Do("workflow list other"), EndsWith("use troupe actor list for this type\n|1"));
 }
 
 TEST_F(WorkflowCommandsTest, TheLimitCountsOnlyTheRunsWithTheStatus) {
-  virtual_.answers = {std::string(R"(actors: ["order:1", "order:2"] next_page_token: "b")"), StatusOfRun("running"),
-                      StatusOfRun("failed"), std::string(R"(actors: "order:3" next_page_token: "c")"),
-                      StatusOfRun("cancelled")};
+  virtual_.answers = {
+      std::string(R"(runs { actor: "order:2" status: FAILED started_ms: 1000 } next_page_token: "b")"),
+      std::string(R"(runs { actor: "order:3" status: CANCELLED started_ms: 1000 } next_page_token: "c")")};
   EXPECT_EQ(Do("workflow list order --status=failed --status=cancelled --limit=2 --after=a -o json"),
             "{\"type\":\"order\",\"id\":\"2\",\"status\":\"failed\",\"started_ms\":1000}\n"
             "{\"type\":\"order\",\"id\":\"3\",\"status\":\"cancelled\",\"started_ms\":1000}\n"
             "|2 shown, more: --after=c\n|0");
-  EXPECT_EQ(virtual_.requests.at(0), R"(type: "order" page_size: 2 page_token: "a" sorted: true)");
-  EXPECT_EQ(virtual_.requests.at(3), R"(type: "order" page_size: 1 page_token: "b" sorted: true)");
+  const std::string filter = R"(type: "order" statuses: FAILED statuses: CANCELLED )";
+  EXPECT_THAT(virtual_.requests,
+              ElementsAre(filter + R"(page_size: 2 page_token: "a")", filter + R"(page_size: 1 page_token: "b")"));
 }
 
 TEST_F(WorkflowCommandsTest, CompletesWorkflowsAndTheIdsOfTheirRuns) {

@@ -1,4 +1,4 @@
-#include "apps/cli/shell/json_slices.h"
+#include "durable/workflows/json_slices.h"
 
 #include <nlohmann/json.hpp>
 #include <utility>
@@ -6,7 +6,7 @@
 #include "absl/strings/ascii.h"
 #include "support/text.h"
 
-namespace troupe {
+namespace troupe::durable {
 namespace {
 
 std::string_view TrimJson(std::string_view json) {
@@ -74,9 +74,12 @@ std::optional<std::vector<std::string_view>> SliceJsonArray(std::string_view jso
 
 std::optional<std::string> DecodeJsonString(std::string_view json) {
   if (json.size() < 2 || !json.starts_with('"') || !json.ends_with('"')) return std::nullopt;
+  const std::string_view inside = json.substr(1, json.size() - 2);
+  // A long run has thousands of names without an escape, and the library is slow to start.
+  if (inside.find('\\') == std::string_view::npos) return std::string(inside);
   const nlohmann::json parsed = nlohmann::json::parse(json, /*cb=*/nullptr, /*allow_exceptions=*/false);
   // The library rejects half a surrogate pair, which JavaScript writes for a string that was cut. It stays escaped.
-  return parsed.is_string() ? parsed.get<std::string>() : std::string(json.substr(1, json.size() - 2));
+  return parsed.is_string() ? parsed.get<std::string>() : std::string(inside);
 }
 
-}  // namespace troupe
+}  // namespace troupe::durable

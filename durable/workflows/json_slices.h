@@ -1,7 +1,7 @@
 // Takes JSON apart without decoding its values, so that users' data keeps its digits and may be nested to any depth.
-// Only brackets, quotes and separators are checked. For JSON from a user, call CheckJson in json_fields.h first.
-#ifndef TROUPE_APPS_CLI_SHELL_JSON_SLICES_H_
-#define TROUPE_APPS_CLI_SHELL_JSON_SLICES_H_
+// Only brackets, quotes and separators are checked.
+#ifndef TROUPE_DURABLE_WORKFLOWS_JSON_SLICES_H_
+#define TROUPE_DURABLE_WORKFLOWS_JSON_SLICES_H_
 
 #include <functional>
 #include <map>
@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-namespace troupe {
+namespace troupe::durable {
 
 // The JSON of each member's value, by the member's name.
 using JsonMembers = std::map<std::string, std::string_view, std::less<>>;
@@ -20,6 +20,6 @@ std::optional<JsonMembers> SliceJsonObject(std::string_view json);
 std::optional<std::vector<std::string_view>> SliceJsonArray(std::string_view json);
 std::optional<std::string> DecodeJsonString(std::string_view json);
 
-}  // namespace troupe
+}  // namespace troupe::durable
 
-#endif  // TROUPE_APPS_CLI_SHELL_JSON_SLICES_H_
+#endif  // TROUPE_DURABLE_WORKFLOWS_JSON_SLICES_H_

@@ -44,7 +44,7 @@ class PrivilegedTurn {
 
   TurnServices& services() const { return context_.services_; }
   // Empty unless the turn is an ask of a topic or a state pool.
-  const pb::MapExcerpt& map() const { return context_.batch_.turns(context_.turn_).map(); }
+  static const pb::MapExcerpt& MapOf(const TurnContext& context) { return context.batch_.turns(context.turn_).map(); }
   // Like TurnContext::Send, but the caller has checked the target and the payload.
   void Send(pb::QueuedMessage message) const { *context_.effects_.add_sends() = std::move(message); }
 

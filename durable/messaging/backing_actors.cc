@@ -1,6 +1,7 @@
 #include "durable/messaging/backing_actors.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 
 #include "absl/strings/cord.h"
@@ -53,8 +54,8 @@ BackingActors::BackingActors(const BackingNode& node, std::string type)
       runner_(node.system, kMaxBackingTasks),
       notifier_(node.system.Spawn<ChangeNotifier>(
           SpawnOptions{.mailbox_capacity = ChangeNotifier::kMaxNames}, &node.runtime, &node.router.routes(), type_,
-          ChangeNotifier::Probe([runtime = &node.runtime, type = type_](const std::string& name) {
-            return AskThrough(*runtime, type, name, internal::v1::ProbeVersion(), kDefaultTimeout);
+          ChangeNotifier::Probe([node, type = type_](const std::string& name) {
+            return AskThrough(node, type, name, internal::v1::ProbeVersion(), kDefaultTimeout);
           }))) {
   ChangeLog::Start(node.runtime.cluster(), node.runtime.owners(), type_);
 }
@@ -95,7 +96,7 @@ Task<BackingPage> BackingActors::List(std::string token, StatePredicate is_delet
   co_return page;
 }
 
-void BackingActors::Route(VirtualRuntime& runtime, const std::string& type, const std::string& name,
+void BackingActors::Route(const BackingNode& node, const std::string& type, const std::string& name,
                           actor::v1::Call call, Duration timeout, Done<actor::v1::Reply> done) {
   if (const absl::Status valid = ValidateTopic(name); !valid.ok()) {
     return done(MalformedRequest(absl::StrCat("invalid name ", QuotedExcerpt(name), ": ", valid.message())));
@@ -110,7 +111,10 @@ void BackingActors::Route(VirtualRuntime& runtime, const std::string& type, cons
   ask.mutable_call()->set_actor(absl::StrCat(type, ":", name));
   // Only a call with a sender may carry an internal message.
   ask.set_sender(type);
-  runtime.router().Route(std::move(ask), timeout, [done = std::move(done)](durable::CallResult reply) mutable {
+  const std::shared_ptr<const ClusterMap> map = node.router.routes().shared_map();
+  ask.mutable_map()->set_version(map->version);
+  ask.mutable_map()->set_number_floor(map->number_floor);
+  node.runtime.router().Route(std::move(ask), timeout, [done = std::move(done)](durable::CallResult reply) mutable {
     const CallError::Reason reason = durable::ErrorOfCall(reply.status()).reason();
     const bool from_handler = reason == CallError::APPLICATION || reason == CallError::TOO_LARGE;
     done(from_handler ? durable::CallResult(WithoutDeliveryText(reply.status())) : std::move(reply));

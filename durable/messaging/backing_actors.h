@@ -61,14 +61,14 @@ class BackingActors {
   // Sends a request. Its `request_id`, if it has one, becomes that of the call.
   template <typename M>
   Future<ResultOf<M>> Ask(const std::string& name, M request, Duration timeout) const {
-    return AskThrough(node_.runtime, type_, name, std::move(request), timeout);
+    return AskThrough(node_, type_, name, std::move(request), timeout);
   }
 
   // The same for a request that readers may be waiting for. `call` may have a request ID and an idempotency key.
   template <typename M>
   void Write(const std::string& name, const M& request, Duration timeout, Done<ResultOf<M>> done,
              actor::v1::Call call = {}) const {
-    AskThrough(node_.runtime, type_, name, request, timeout, std::move(call))
+    AskThrough(node_, type_, name, request, timeout, std::move(call))
         .Then([notifier = notifier_, name, done = std::move(done)](absl::StatusOr<ResultOf<M>> response) mutable {
           if (response.ok()) notifier.Tell(NoteLocalWrite{name});
           done(std::move(response));
@@ -96,7 +96,7 @@ class BackingActors {
 
  private:
   template <typename M>
-  static Future<ResultOf<M>> AskThrough(VirtualRuntime& runtime, const std::string& type, const std::string& name,
+  static Future<ResultOf<M>> AskThrough(const BackingNode& node, const std::string& type, const std::string& name,
                                         M request, Duration timeout, actor::v1::Call call = {}) {
     if constexpr (requires { request.request_id(); }) {
       if (request.has_request_id()) *call.mutable_request_id() = request.request_id();
@@ -106,7 +106,7 @@ class BackingActors {
     call.set_message(request.GetTypeName());
     call.set_protobuf(request.SerializeAsString());
     auto [future, resolve] = MakeFuture<ResultOf<M>>();
-    Route(runtime, type, name, std::move(call), timeout,
+    Route(node, type, name, std::move(call), timeout,
           [resolve = std::move(resolve)](const absl::StatusOr<actor::v1::Reply>& reply) mutable {
             if (!reply.ok()) return resolve(reply.status());
             ResultOf<M> response;
@@ -116,7 +116,7 @@ class BackingActors {
     return std::move(future);
   }
 
-  static void Route(VirtualRuntime& runtime, const std::string& type, const std::string& name, actor::v1::Call call,
+  static void Route(const BackingNode& node, const std::string& type, const std::string& name, actor::v1::Call call,
                     Duration timeout, Done<actor::v1::Reply> done);
   // Adds a CallError to an error that has none.
   static absl::Status ReadFailure(const absl::Status& error);

@@ -14,7 +14,9 @@
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/rows/journal_rows.h"
+#include "durable/actors/topic_numbers.h"
 #include "durable/messaging/message_index.h"
+#include "durable/messaging/topic_retention.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
@@ -72,13 +74,16 @@ class TopicLagMeter {
 
   // Lists the consumers, the slowest first.
   void CountMessages() {
+    const bool keeps_unread = KeepsUnread(topic_, router_.routes().shared_map()->version);
+    const ConsumerLag::Limit count_limit = keeps_unread ? ConsumerLag::Limit::kDefault : ConsumerLag::Limit::kMessages;
     for (const messaging::v1::TopicInfo::Consumer& stored : topic_.consumers()) {
-      const uint64_t next = std::max(stored.next(), topic_.first());
+      const uint64_t cursor = PositionOf(topic_.gaps(), stored.next());
+      const uint64_t next = std::max(cursor, topic_.first());
       ConsumerLag consumer{.topic = topic_.topic(),
                            .consumer = stored.name(),
                            .lag = end() - std::min(next, end()),
-                           .lost = next - stored.next()};
-      if (IsNearRetentionLimit(consumer.lag, topic_.max_messages())) consumer.near = ConsumerLag::Limit::kMessages;
+                           .lost = next - cursor};
+      if (IsNearRetentionLimit(consumer.lag, topic_.max_messages())) consumer.near = count_limit;
       report_.listed.push_back(std::move(consumer));
       if (stored.feed().paused().empty()) continue;
       report_.paused_feeds.push_back({topic_.topic(), stored.name(), stored.feed().paused()});
@@ -147,8 +152,8 @@ class TopicLagMeter {
   }
 
   // If the message has been deleted meanwhile, this gives the time of the oldest that is left.
-  Task<absl::Time> ReadAppendTime(uint64_t sequence) const {
-    const absl::StatusOr<ScanResult> page = co_await ScanFrom(keys_.EventPrefix(), sequence, /*limit=*/1);
+  Task<absl::Time> ReadAppendTime(uint64_t position) const {
+    const absl::StatusOr<ScanResult> page = co_await ScanFrom(keys_.EventPrefix(), position, /*limit=*/1);
     if (!page.ok()) co_return page.status();
     std::vector<actor::v1::Event> events;
     const bool decoded =

@@ -21,6 +21,7 @@
 #include "durable/messaging/feed_actor.h"
 #include "durable/messaging/topic_actor.h"
 #include "durable/messaging/topic_retention.h"
+#include "kvstore/service/router.h"
 
 namespace troupe {
 namespace {
@@ -53,6 +54,7 @@ class FetchProgress {
   }
 
   uint64_t next() const { return response_.next(); }
+  uint64_t next_position() const { return PositionOf(gaps_, next()); }
   uint32_t rows_to_read() const { return filter_.empty() ? limit_ : kMaxFetchedMessages; }
   bool has_messages() const { return !response_.messages().empty(); }
   // Whether the response must not wait, because the cursor is not the caller's `if_cursor`.
@@ -60,6 +62,7 @@ class FetchProgress {
   api::FetchResponse TakeResponse() { return std::move(response_); }
 
   void Enter(const pb::FetchRange& range) {
+    gaps_ = range.gaps();
     if (range.has_cursor()) {
       cursor_moved_ = if_cursor_.has_value() && *if_cursor_ != range.cursor();
       const bool rewound = range.cursor() < response_.cursor() || range.rewinds() != response_.rewinds();
@@ -73,16 +76,17 @@ class FetchProgress {
 
   // Events after `last` are ignored, since they may be from after a deletion of the topic.
   absl::Status AddPage(const EventPage& page, uint64_t last) {
-    SkipTo(std::min(last + 1, page.events.empty() ? page.first : page.events.front().sequence()));
+    SkipTo(std::min(last + 1, SequenceAt(gaps_, page.events.empty() ? page.first : page.events.front().sequence())));
     for (const actor::v1::Event& event : page.events) {
-      if (event.sequence() > last || std::cmp_equal(response_.messages_size(), limit_)) break;
+      const uint64_t sequence = SequenceAt(gaps_, event.sequence());
+      if (sequence > last || std::cmp_equal(response_.messages_size(), limit_)) break;
       api::StoredMessage message;
       if (!message.ParseFromString(event.protobuf())) {
-        return absl::DataLossError(absl::StrCat("the message ", event.sequence(), " cannot be parsed"));
+        return absl::DataLossError(absl::StrCat("the message ", sequence, " cannot be parsed"));
       }
-      response_.set_next(event.sequence() + 1);
+      response_.set_next(sequence + 1);
       if (!Matches(message.subject())) continue;
-      message.set_sequence(event.sequence());
+      message.set_sequence(sequence);
       message.set_time_ms(event.time_ms());
       *response_.add_messages() = std::move(message);
     }
@@ -92,7 +96,7 @@ class FetchProgress {
  private:
   void SkipTo(uint64_t first) {
     if (first <= next()) return;
-    response_.set_skipped(response_.skipped() + first - next());
+    response_.set_skipped(response_.skipped() + MessagesBetween(gaps_, next(), first));
     response_.set_next(first);
   }
 
@@ -105,6 +109,7 @@ class FetchProgress {
   std::optional<uint64_t> if_cursor_;
   bool cursor_moved_ = false;
   TopicTrie filter_;
+  TopicGaps gaps_;
   api::FetchResponse response_;
 };
 
@@ -129,7 +134,8 @@ Future<void> AwaitTopicChange(const BackingActors& topics, const api::FetchReque
 Task<api::FetchResponse> AwaitIdleTopic(const BackingActors& topics, const api::FetchRequest& request, Instant until) {
   const RecallProbe::Result probed = (co_await topics.Recall(request.topic())).value_or(nullptr);
   if (probed == nullptr || !probed->has_first()) co_return absl::AbortedError("");
-  const pb::FetchRange range = RangeOfFetch(probed->first(), probed->version(), CursorOf(*probed, request.consumer()));
+  const pb::FetchRange range =
+      RangeOfFetch(probed->first(), probed->version(), CursorOf(*probed, request.consumer()), probed->gaps());
   FetchProgress progress(request);
   progress.Enter(range);
   if (progress.next() <= range.last() || progress.cursor_moved()) co_return absl::AbortedError("");
@@ -156,7 +162,7 @@ Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest 
     progress.Enter(*range);
     while (progress.next() <= range->last()) {
       const absl::StatusOr<EventPage> page =
-          co_await topics.ReadJournal(request.topic(), progress.next(), progress.rows_to_read(), deadline);
+          co_await topics.ReadJournal(request.topic(), progress.next_position(), progress.rows_to_read(), deadline);
       if (!page.ok()) co_return page.status();
       if (absl::Status added = progress.AddPage(*page, range->last()); !added.ok()) co_return added;
       if (progress.has_messages() || topics.executor().Now() >= search_until) co_return progress.TakeResponse();
@@ -219,10 +225,11 @@ Task<api::ListTopicsResponse> ListTopicsFrom(BackingActors topics, std::string t
   if (!page.ok()) co_return page.status();
   api::ListTopicsResponse response;
   response.set_next_page_token(page->next_token);
+  const uint32_t version = topics.router().routes().shared_map()->version;
   for (const auto& [name, state] : page->states) {
     api::TopicInfo topic;
     if (!topic.ParseFromString(state)) co_return absl::DataLossError("cannot parse the topic " + QuotedExcerpt(name));
-    *response.add_topics() = PublicTopicInfo(std::move(topic));
+    *response.add_topics() = PublicTopicInfo(std::move(topic), version);
   }
   co_return response;
 }

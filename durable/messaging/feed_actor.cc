@@ -18,6 +18,7 @@
 #include "durable/actors/durable_actor.h"
 #include "durable/actors/json_messages.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/actors/topic_numbers.h"
 #include "durable/actors/turn_services.h"
 #include "durable/messaging/backing_messages.h"
 
@@ -96,11 +97,12 @@ class FeedActor : public DurableActor<pb::FedPage> {
     for (const actor::v1::Event& event : page.events) {
       // Later events may be from after a deletion of the topic.
       if (event.sequence() > request.last()) break;
+      const uint64_t sequence = SequenceAt(request.gaps(), event.sequence());
       messaging::v1::StoredMessage stored;
       if (!stored.ParseFromString(event.protobuf())) {
-        return absl::DataLossError(absl::StrCat("message ", event.sequence(), " cannot be parsed"));
+        return absl::DataLossError(absl::StrCat("message ", sequence, " cannot be parsed"));
       }
-      pb::QueuedMessage message = MessageForSubject(request, event.sequence(), std::move(stored));
+      pb::QueuedMessage message = MessageForSubject(request, sequence, std::move(stored));
       const bool is_first = bytes == 0;
       bytes += message.ByteSizeLong();
       fed.set_next(event.sequence());

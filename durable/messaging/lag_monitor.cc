@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/messaging/topic_retention.h"
 #include "kvstore/service/router.h"
 #include "support/text.h"
 
@@ -54,6 +55,14 @@ Problem LagWarningOf(const ConsumerLag& consumer) {
     return {
         .summary = absl::StrCat(subject, " has lost ", Counted(consumer.lost, "message", "messages"), " to retention"),
         .remedy = "start the consumer, or move it on with `troupe topic seek TOPIC CONSUMER POSITION`" + if_unused};
+  }
+  if (consumer.near == ConsumerLag::Limit::kDefault) {
+    return {.summary = absl::StrCat(subject, " has ", Counted(consumer.lag, "unread message", "unread messages"),
+                                    ", and the topic refuses appends beyond ", Grouped(kDefaultRetainedMessages)),
+            .remedy =
+                "start or speed up the consumer, or set a higher limit with `troupe topic update TOPIC "
+                "--max-messages=LIMIT`" +
+                if_unused};
   }
   const char* const flag = RetentionFlagOf(consumer.near);
   return {.summary = absl::StrCat(subject, " is about to lose messages: its backlog has reached ",

@@ -17,6 +17,7 @@
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/rows/row_cache.h"
 #include "durable/actors/turn_rows.h"
+#include "durable/actors/turn_services.h"
 #include "durable/messaging/backing_messages.h"
 #include "durable/messaging/json_document.h"
 #include "durable/messaging/json_input.h"
@@ -207,7 +208,8 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     }
     // Setting the reminder again would put it off.
     if (backlog == PoolBacklog::kNone) SchedulePurge(context);
-    pool.set_version(pool.version() + 1);
+    // A client may hold a version that an earlier cluster has given to another document.
+    pool.set_version(std::max(pool.version(), durable::PrivilegedTurn::MapOf(context).number_floor()) + 1);
     return absl::OkStatus();
   }
 

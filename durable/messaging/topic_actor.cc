@@ -15,6 +15,7 @@
 #include "durable/actors/event_sourced_actor.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/turn_rows.h"
+#include "durable/actors/turn_services.h"
 #include "durable/messaging/backing_messages.h"
 #include "durable/messaging/message_index.h"
 #include "durable/messaging/topic_feeds.h"
@@ -26,7 +27,6 @@ namespace {
 namespace api = messaging::v1;
 namespace pb = internal::v1;
 
-constexpr uint64_t kDefaultRetainedMessages = 1'000'000;
 // Fewer than a snapshot truncates, so retention keeps up.
 constexpr int kMaxAppendedMessages = 100;
 constexpr size_t kMaxAppendedBytes = 512 << 10;
@@ -93,7 +93,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     api::TopicInfo& topic = mutable_state();
     topic.set_topic(context.id());
     topic.set_incarnation(topic.last());
-    topic.set_max_messages(request.max_messages() == 0 ? kDefaultRetainedMessages : request.max_messages());
+    SetMaxMessages(topic, request.max_messages(), MapOf(context).version());
     topic.set_max_age_ms(request.max_age_ms());
     topic.set_max_bytes(request.max_bytes());
     topic.set_first(topic.last() + 1);
@@ -106,14 +106,17 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     if (absl::Status valid = CheckMaxAge(request.max_age_ms()); !valid.ok()) return valid;
     if (!TopicExists(state())) return Missing(context);
     api::TopicInfo& topic = mutable_state();
-    if (request.has_max_messages()) {
-      topic.set_max_messages(request.max_messages() == 0 ? kDefaultRetainedMessages : request.max_messages());
+    if (request.has_max_messages()) SetMaxMessages(topic, request.max_messages(), MapOf(context).version());
+    if (const api::TopicInfo::Consumer* behind = ConsumerInTheWay(/*added=*/0, context)) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the default limit of ", kDefaultRetainedMessages, " messages would delete some that the consumer ",
+          QuotedExcerpt(behind->name()), " has not read: let it catch up, or set a number as the limit"));
     }
     if (request.has_max_age_ms()) topic.set_max_age_ms(request.max_age_ms());
     if (request.has_max_bytes()) topic.set_max_bytes(request.max_bytes());
     if (!topic.has_index()) IndexFor(context).Restart(topic.first());
     Retain(context);
-    return PublicTopicInfo(topic);
+    return PublicTopicInfo(topic, MapOf(context).version());
   }
 
   api::DeleteTopicResponse Handle(const api::DeleteTopicRequest&, Context& context) {
@@ -155,9 +158,16 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
       return absl::OutOfRangeError(absl::StrCat("the messages have ", bytes, " bytes, and the topic keeps at most ",
                                                 state().max_bytes(), ": append less, or raise its limit"));
     }
+    if (const api::TopicInfo::Consumer* behind = ConsumerInTheWay(request.messages().size(), context)) {
+      return absl::ResourceExhaustedError(absl::StrCat(
+          "the topic keeps ", kDefaultRetainedMessages, " messages, and the consumer ", QuotedExcerpt(behind->name()),
+          " has not read the oldest: let it catch up, remove it with `troupe topic delete-consumer`, or set a limit "
+          "with `troupe topic update --max-messages`, which also deletes unread messages"));
+    }
+    SkipNumbersUpTo(MapOf(context).number_floor());
     api::AppendResponse response;
-    response.set_sequence(state().last() + 1);
-    if (state().index().end() == response.sequence()) {
+    response.set_sequence(SequenceAt(state().gaps(), state().last() + 1));
+    if (state().index().end() == state().last() + 1) {
       MessageIndex index = IndexFor(context);
       const int64_t now_ms = absl::ToUnixMillis(context.Now());
       for (const api::StoredMessage& message : request.messages()) index.Push({RetainedBytesOf(message), now_ms});
@@ -192,11 +202,13 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     response.set_cursor(stored.next());
     if (request.has_if_cursor() && request.if_cursor() != stored.next()) return response;
     if (request.has_if_rewinds() && request.if_rewinds() != stored.rewinds()) return response;
-    if (request.next() > state().last() + 1) {
+    // A reader may have come further in an earlier cluster. The next message will be above the floor, so it misses
+    // none.
+    if (request.next() > std::max(LastSequence(), MapOf(context).number_floor()) + 1) {
       return absl::OutOfRangeError(absl::StrCat(
-          "the cursor ", request.next(), " is beyond the end of the topic: commit at most ", state().last() + 1));
+          "the cursor ", request.next(), " is beyond the end of the topic: commit at most ", LastSequence() + 1));
     }
-    const uint64_t next = request.next() == 0 ? state().first() : request.next();
+    const uint64_t next = request.next() == 0 ? FirstSequence() : request.next();
     const absl::StatusOr<int> index = FindOrAddConsumer(request.consumer());
     if (!index.ok()) return index.status();
     if (request.rewind() || next > response.cursor()) {
@@ -215,7 +227,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     const absl::StatusOr<int> index = FindOrAddConsumer(request.consumer());
     if (!index.ok()) return index.status();
     api::TopicInfo::Consumer& consumer = *mutable_state().mutable_consumers(*index);
-    if (consumer.next() == 0) consumer.set_next(state().first());
+    if (consumer.next() == 0) consumer.set_next(FirstSequence());
     const absl::StatusOr<bool> created = FeedsFor(context).Create(consumer, request);
     if (!created.ok()) return created.status();
     api::CreateFeedResponse response;
@@ -243,13 +255,13 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
 
   absl::StatusOr<api::TopicInfo> Handle(const api::DescribeTopicRequest&, const Context& context) const {
     if (!TopicExists(state())) return Missing(context);
-    return PublicTopicInfo(state());
+    return PublicTopicInfo(state(), MapOf(context).version());
   }
 
   absl::StatusOr<pb::FetchRange> Handle(const pb::LocateFetch& request, const Context& context) const {
     if (!TopicExists(state())) return Missing(context);
     const api::TopicInfo::Consumer& consumer = FindConsumer(request.consumer());
-    pb::FetchRange range = RangeOfFetch(state().first(), state().last(), consumer.next());
+    pb::FetchRange range = RangeOfFetch(FirstSequence(), LastSequence(), consumer.next(), state().gaps());
     range.set_rewinds(consumer.rewinds());
     range.set_incarnation(state().incarnation());
     return range;
@@ -257,8 +269,9 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
 
   pb::ProbedVersion Handle(const pb::ProbeVersion&, const Context&) const {
     pb::ProbedVersion probed;
-    probed.set_version(state().last());
-    if (TopicExists(state())) probed.set_first(state().first());
+    probed.set_version(LastSequence());
+    *probed.mutable_gaps() = state().gaps();
+    if (TopicExists(state())) probed.set_first(FirstSequence());
     for (const auto& consumer : state().consumers()) (*probed.mutable_cursors())[consumer.name()] = consumer.next();
     return probed;
   }
@@ -267,6 +280,26 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
   static absl::Status Missing(const Context& context) {
     return absl::NotFoundError(
         absl::StrCat("there is no durable topic ", QuotedExcerpt(context.id()), ": create it first"));
+  }
+
+  static const pb::MapExcerpt& MapOf(const Context& context) { return durable::PrivilegedTurn::MapOf(context); }
+
+  uint64_t FirstSequence() const { return SequenceAt(state().gaps(), state().first()); }
+  uint64_t LastSequence() const { return SequenceAt(state().gaps(), state().last()); }
+
+  // A message must be appended in the same turn.
+  void SkipNumbersUpTo(uint64_t floor) {
+    const uint64_t last = LastSequence();
+    if (last >= floor) return;
+    api::TopicInfo::Gap& gap = *mutable_state().add_gaps();
+    gap.set_first(last + 1);
+    gap.set_last(floor);
+  }
+
+  // The consumer for whose sake the topic must not take `added` more messages, or null.
+  const api::TopicInfo::Consumer* ConsumerInTheWay(int added, const Context& context) const {
+    if (!KeepsUnread(state(), MapOf(context).version())) return nullptr;
+    return ConsumerBeyondDefaultLimit(state(), static_cast<uint64_t>(added));
   }
 
   // Settings and cursors are stored as snapshots, because an event would use up a sequence number.

@@ -5,6 +5,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "durable/actors/topic_numbers.h"
 #include "durable/messaging/feed_actor.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
 
@@ -55,7 +56,7 @@ void TopicFeeds::OnResponse(const actor::v1::Response& response) {
       return context_.RemindAfter(kResumeFeedsReminder, kFeedRetryPause, internal::v1::ResumeFeeds());
     }
     feed.clear_paused();
-    consumer.set_next(fed.next());
+    consumer.set_next(SequenceAt(topic_.gaps(), fed.next()));
     RequestPageIfBehind(consumer);
   }
 }
@@ -75,10 +76,12 @@ void TopicFeeds::BeginEpoch(Topic::Consumer& consumer) {
 void TopicFeeds::RequestPageIfBehind(Topic::Consumer& consumer) {
   if (!consumer.has_feed() || consumer.feed().busy()) return;
   Topic::Feed& feed = *consumer.mutable_feed();
-  if (consumer.next() > topic_.last()) return feed.clear_paused();
+  const uint64_t next = PositionOf(topic_.gaps(), consumer.next());
+  if (next > topic_.last()) return feed.clear_paused();
   internal::v1::FeedPage page;
   page.set_topic(topic_.topic());
-  page.set_next(consumer.next());
+  page.set_next(next);
+  *page.mutable_gaps() = topic_.gaps();
   page.set_last(topic_.last());
   page.set_actor_type(feed.actor_type());
   page.set_method(feed.method());

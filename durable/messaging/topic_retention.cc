@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "durable/actors/topic_numbers.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
@@ -13,6 +15,25 @@ constexpr uint64_t kMinTopicAgeMs = 1000;
 constexpr int64_t kExpiryStepMs = 1000;
 
 }  // namespace
+
+void SetMaxMessages(messaging::v1::TopicInfo& topic, uint64_t requested, uint32_t cluster_version) {
+  topic.set_max_messages(requested == 0 ? kDefaultRetainedMessages : requested);
+  topic.set_chose_default_number(requested == kDefaultRetainedMessages && cluster_version >= kKeepUnreadVersion);
+}
+
+bool KeepsUnread(const messaging::v1::TopicInfo& topic, uint32_t cluster_version) {
+  return cluster_version >= kKeepUnreadVersion && topic.max_messages() == kDefaultRetainedMessages &&
+         !topic.chose_default_number();
+}
+
+const messaging::v1::TopicInfo::Consumer* ConsumerBeyondDefaultLimit(const messaging::v1::TopicInfo& topic,
+                                                                     uint64_t added) {
+  const auto slowest = std::ranges::min_element(topic.consumers(), {}, &messaging::v1::TopicInfo::Consumer::next);
+  if (slowest == topic.consumers().end()) return nullptr;
+  const uint64_t end = topic.last() + 1;
+  const uint64_t oldest_unread = std::clamp(PositionOf(topic.gaps(), slowest->next()), topic.first(), end);
+  return end + added - oldest_unread > kDefaultRetainedMessages ? &*slowest : nullptr;
+}
 
 absl::Status CheckMaxAge(uint64_t max_age_ms) {
   if (max_age_ms == 0 || (max_age_ms >= kMinTopicAgeMs && max_age_ms <= kMaxTtlMs)) return absl::OkStatus();
@@ -50,9 +71,13 @@ std::optional<int64_t> ApplyRetention(messaging::v1::TopicInfo& topic, durable::
   return has_spent_rows || index.end() < end ? now_ms : next;
 }
 
-messaging::v1::TopicInfo PublicTopicInfo(messaging::v1::TopicInfo topic) {
+messaging::v1::TopicInfo PublicTopicInfo(messaging::v1::TopicInfo topic, uint32_t cluster_version) {
   const messaging::v1::TopicInfo::Index& index = topic.index();
   if (index.begin() == topic.first() && index.end() == topic.last() + 1) topic.set_bytes(index.bytes());
+  topic.set_first(SequenceAt(topic.gaps(), topic.first()));
+  topic.set_last(SequenceAt(topic.gaps(), topic.last()));
+  topic.set_keeps_unread(KeepsUnread(topic, cluster_version));
+  topic.clear_chose_default_number();
   topic.clear_index();
   topic.clear_incarnation();
   topic.clear_last_feed_epoch();

@@ -12,6 +12,17 @@
 
 namespace troupe {
 
+inline constexpr uint64_t kDefaultRetainedMessages = 1'000'000;
+
+// `requested` is 0 for the default limit.
+void SetMaxMessages(messaging::v1::TopicInfo& topic, uint64_t requested, uint32_t cluster_version);
+// Whether the topic has the default limit, which deletes only what every consumer has passed.
+bool KeepsUnread(const messaging::v1::TopicInfo& topic, uint32_t cluster_version);
+// The slowest consumer, if the default limit would delete a message that it has not passed once `added` more are
+// appended. Otherwise null.
+const messaging::v1::TopicInfo::Consumer* ConsumerBeyondDefaultLimit(const messaging::v1::TopicInfo& topic,
+                                                                     uint64_t added);
+
 // 0 is valid, and means no limit.
 absl::Status CheckMaxAge(uint64_t max_age_ms);
 
@@ -25,7 +36,7 @@ inline uint64_t RetainedBytesOf(const messaging::v1::StoredMessage& message) {
 std::optional<int64_t> ApplyRetention(messaging::v1::TopicInfo& topic, durable::TurnRows rows, int64_t now_ms);
 
 // A stored state as clients get it.
-messaging::v1::TopicInfo PublicTopicInfo(messaging::v1::TopicInfo topic);
+messaging::v1::TopicInfo PublicTopicInfo(messaging::v1::TopicInfo topic, uint32_t cluster_version);
 
 }  // namespace troupe
 

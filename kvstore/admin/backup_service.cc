@@ -250,6 +250,17 @@ Future<kv::v1::HoldShardResponse> HoldAtPosition(Router& router, const ShardMap&
   return std::move(held);
 }
 
+// A program that does not know all that the cluster stores would report a backup as complete that lacks some of it.
+absl::Status CheckKnownVersion(Router& router, uint32_t known_version) {
+  // Release 0.7 sends no version.
+  constexpr uint32_t kUnstatedVersion = 15;
+  const uint32_t version = router.routes().shared_map()->version;
+  if (version <= std::max(known_version, kUnstatedVersion)) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("this program is too old to back up or restore a cluster at version ", version,
+                   "; upgrade the troupe CLI to the release of the nodes, or set known_version in your own client"));
+}
+
 // Children inherit the revision, and raising it twice does no harm. So no pass depends on an earlier one.
 Future<void> RaiseEachRevision(Router& router, const ShardMap& map, uint64_t revision, Duration timeout) {
   auto [all, reply] = MakeFuture<void>();
@@ -292,6 +303,7 @@ void BackupService::VerifyFiles(const kv::v1::VerifyFilesRequest& request, Durat
 
 void BackupService::HoldShard(const kv::v1::HoldShardRequest& request, Duration timeout,
                               Done<kv::v1::HoldShardResponse> done) {
+  if (absl::Status known = CheckKnownVersion(router_, request.known_version()); !known.ok()) return done(known);
   const Instant deadline = router_.executor().Now() + timeout;
   const auto pass = [this, request](const ShardMap& map, Duration left) {
     return HoldAtPosition(router_, map, request, left);
@@ -299,8 +311,9 @@ void BackupService::HoldShard(const kv::v1::HoldShardRequest& request, Duration 
   Replan<kv::v1::HoldShardResponse>(router_, deadline, pass).Then(std::move(done));
 }
 
-void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration timeout,
+void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest& request, Duration timeout,
                                  Done<kv::v1::OpenSnapshotResponse> done) {
+  if (absl::Status known = CheckKnownVersion(router_, request.known_version()); !known.ok()) return done(known);
   txn_writer_.cross_shard().OpenSnapshot(timeout).Then(
       [map = router_.map(), done = std::move(done)](const absl::StatusOr<ClusterSnapshot>& snapshot) mutable {
         if (!snapshot.ok()) return done(AsReadError(snapshot.status()));

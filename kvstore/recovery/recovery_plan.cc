@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/revision_floor.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/recovery/state_matching.h"
@@ -398,6 +399,15 @@ uint64_t HighestRevision(const std::vector<RecoveryReport>& reports, const Clust
   return highest + UnflushedJumps(reports);
 }
 
+// Copies of these directories may have been recovered before, so the revisions follow the time.
+uint64_t FloorOfRecovery(uint64_t highest_revision, const ClusterMap& old, const PlanOptions& options) {
+  const absl::Time now = absl::FromUnixMicros(options.unix_micros);
+  // A directory does not record its age, but the floor tells when the revisions last jumped.
+  const absl::Time jumped_at =
+      old.number_floor < kRevisionGap ? now : kRevisionEpoch + (old.number_floor - kRevisionGap) * kRevisionStep;
+  return RevisionFloor(std::max(highest_revision, old.number_floor), jumped_at, now, kRevisionStep);
+}
+
 ClusterMap::Group GroupOf(raft::ReplicaId voter, uint64_t epoch) {
   return {.target = {voter}, .epoch = epoch, .members = {voter}, .leader = voter};
 }
@@ -461,8 +471,9 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
     if (IsRolledBack(report, reports)) plan.add_rolled_back_nodes(report.node_name());
   }
   ChooseVoters(reports, old, *shards, *map, plan);
+  plan.set_highest_revision(FloorOfRecovery(HighestRevision(reports, *map), old, options));
+  if (map->version >= kNumberFloorVersion) map->number_floor = plan.highest_revision() + kRevisionGap;
   plan.set_saved_map(EncodeSavedMap(*map));
-  plan.set_highest_revision(HighestRevision(reports, *map));
   plan.set_new_cluster_id(SuccessorId(reports.front().cluster_id(), options.nonce));
   for (const std::string& address : AddressesOfSurvivors(reports)) plan.add_peers(address);
   for (const ClusterMap::Node& node : old.nodes) {
@@ -472,13 +483,15 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
   // The plan carries its inputs, so that CheckPlan can compute it again.
   plan.set_default_shards(options.default_shards);
   plan.set_nonce(options.nonce);
+  plan.set_unix_micros(options.unix_micros);
   for (const RecoveryReport& report : reports) *plan.add_reports() = report;
   return plan;
 }
 
 absl::Status CheckPlan(const Plan& plan) {
-  const absl::StatusOr<Plan> expected = PlanRecovery({plan.reports().begin(), plan.reports().end()},
-                                                     {.default_shards = plan.default_shards(), .nonce = plan.nonce()});
+  const absl::StatusOr<Plan> expected =
+      PlanRecovery({plan.reports().begin(), plan.reports().end()},
+                   {.default_shards = plan.default_shards(), .nonce = plan.nonce(), .unix_micros = plan.unix_micros()});
   if (expected.ok() && expected->SerializeAsString() == plan.SerializeAsString()) return absl::OkStatus();
   return absl::InvalidArgumentError(
       "the plan is incomplete, was edited, or was made by another release\n  use the unchanged output of: troupe-node "

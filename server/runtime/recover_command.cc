@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/time/clock.h"
 #include "kvstore/recovery/plan_summary.h"
 #include "kvstore/recovery/recovery_files.h"
 #include "kvstore/recovery/survivor.h"
@@ -117,7 +118,8 @@ absl::StatusOr<std::vector<Survivor>> OpenSurvivors(Paths paths) {
 }
 
 absl::StatusOr<Plan> PlanAndShow(std::vector<RecoveryReport> reports, const RecoverArgs& args, std::ostream& out) {
-  absl::StatusOr<Plan> plan = recovery::PlanRecovery(std::move(reports), {args.default_shards, std::random_device()()});
+  absl::StatusOr<Plan> plan = recovery::PlanRecovery(
+      std::move(reports), {args.default_shards, std::random_device()(), absl::ToUnixMicros(absl::Now())});
   if (!plan.ok()) return plan;
   PrintLines(recovery::SummarizePlan(*plan), out);
   if (args.allow_data_loss) return plan;

@@ -73,7 +73,9 @@ void ReadEverything(TroupeNode& node) {
   node.kv().Get(get, kCallTimeout, kIgnoreResponse);
   node.kv().List({}, kCallTimeout, kIgnoreResponse);
   node.backup().VerifyShard({}, kCallTimeout, kIgnoreResponse);
-  node.backup().HoldShard({}, kCallTimeout, [&node](const absl::StatusOr<kv::v1::HoldShardResponse>& held) {
+  kv::v1::HoldShardRequest hold;
+  hold.set_known_version(kNewestClusterVersion);
+  node.backup().HoldShard(hold, kCallTimeout, [&node](const absl::StatusOr<kv::v1::HoldShardResponse>& held) {
     if (!held.ok()) return;
     kv::v1::ReadShardRequest read;
     read.set_moment(held->moment());

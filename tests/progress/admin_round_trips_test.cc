@@ -18,14 +18,15 @@ using AdminRoundTripsTest = RoundTripFixture;
 
 TEST_F(AdminRoundTripsTest, BackupAndVerification) {
   Fill("key", 200);
-  const auto snapshot = Send(entry().backup(), &BackupService::OpenSnapshot);
+  const std::string known = absl::StrCat("known_version: ", kNewestClusterVersion);
+  const auto snapshot = Send(entry().backup(), &BackupService::OpenSnapshot, known);
   EXPECT_EQ(trips_, 7);
   ASSERT_GT(snapshot.shards_size(), 0);
   const std::string view = absl::StrCat("moment: ", snapshot.shards(0).moment());
   EXPECT_EQ(Trips(entry().backup(), &BackupService::ReadShard, view), 1);
   EXPECT_EQ(Trips(entry().backup(), &BackupService::HashShard, view), 1);
   EXPECT_EQ(Trips(entry().backup(), &BackupService::ReadSystemRows, view), 1);
-  EXPECT_EQ(Trips(entry().backup(), &BackupService::HoldShard), 2);
+  EXPECT_EQ(Trips(entry().backup(), &BackupService::HoldShard, known), 2);
   EXPECT_EQ(Trips(entry().backup(), &BackupService::VerifyShard), 3);
   EXPECT_EQ(Trips(entry().backup(), &BackupService::VerifyFiles, "node: 'n1'"), 1);
 }

@@ -95,6 +95,11 @@ std::set<std::string> ListedFileNames(const BackupManifest& manifest) {
   return names;
 }
 
+absl::Time TimeOfBackup(const BackupManifest& manifest) {
+  absl::Time time;
+  return absl::ParseTime(absl::RFC3339_sec, manifest.made(), &time, nullptr) ? time : absl::InfinitePast();
+}
+
 uint32_t BackupFormatAt(uint32_t cluster_version) {
   return cluster_version >= kBackupFormat8Version ? kNewestBackupFormat : kPreviousBackupFormat;
 }

@@ -28,6 +28,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "troupe/internal/v1/export.pb.h"
 
 struct XXH3_state_s;
@@ -75,6 +76,9 @@ inline constexpr char kEtcdLoginRequiredKey[] = "{auth}etcd";
 // release that reads the format restores the whole backup. Stored backups of formats 1 to 6 differ only in having fewer
 // kinds of files and rows, and are read in the same way.
 uint32_t BackupFormatAt(uint32_t cluster_version);
+
+// The distant past if the manifest does not say.
+absl::Time TimeOfBackup(const BackupManifest& manifest);
 
 // The contents of MANIFEST.
 absl::StatusOr<std::string> EncodeManifest(const BackupManifest& manifest);

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/backup/backup_parallel.h"
+#include "apps/cli/backup/restore_protection.h"
 #include "apps/cli/backup/view_keeper.h"
 #include "clients/cpp/internal/calls/backup_wire.h"
 #include "kvstore/keyspace/slots.h"
@@ -34,10 +35,13 @@ bool HaveAllBuckets(const std::vector<BackupApi::HeldShard>& views) {
 absl::Status ClusterBackup::AddTo(BackupManifest& manifest) {
   if (absl::Status copied = CopySnapshot(); !copied.ok()) return copied;
   // The version is read after the snapshot, because an upgrade may have been finalized since the command began.
-  const auto cluster =
-      Patience(call_, progress_).Repeat([this](absl::Duration left) { return call_.api.GetStatus(left); });
+  Patience patience(call_, progress_);
+  const auto cluster = patience.Repeat([this](absl::Duration left) { return call_.api.GetStatus(left); });
   if (!cluster.ok()) return cluster.status();
   manifest.set_format(BackupFormatAt(cluster->cluster_version));
+  const absl::StatusOr<bool> tls_required = RequiresTls(call_, patience);
+  if (!tls_required.ok()) return tls_required.status();
+  manifest.set_tls_required(*tls_required);
   for (uint32_t id = 0; id < shards_.size(); ++id) {
     const CopiedShard& copied = shards_[id];
     BackupManifest::Shard& shard = *manifest.add_shards();

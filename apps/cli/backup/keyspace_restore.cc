@@ -11,6 +11,7 @@
 #include "clients/cpp/internal/calls/keyspace_calls.h"
 #include "kvstore/etcd/model/limits.h"
 #include "kvstore/keyspace/content_hash.h"
+#include "kvstore/keyspace/revision_floor.h"
 #include "kvstore/keyspace/slots.h"
 #include "support/text.h"
 #include "troupe/internal/v1/etcd_rows.pb.h"
@@ -27,17 +28,14 @@ uint64_t CreationIdOf(const BackupApi::SystemRow& head) {
   return ChecksumOf(absl::StrCat(head.version, " ", head.value)) | 1;
 }
 
-// No cluster knows which revisions an earlier restore of this keyspace has used, and a watcher that resumed at one of
-// them would miss events. So the floor is a time, in steps that are shorter than a write takes on average.
-//
-// Lua's JSON encoder keeps 14 digits, which steps of 10 microseconds since 2026 fill in 2057. A stored keyspace that
-// release 0.5 has restored is beyond them already, because its floor was the time in microseconds, and so keeps that.
-int64_t RevisionFloor(int64_t known_revision) {
+// A stored keyspace that release 0.5 has restored is beyond 14 digits already, because its floor was the Unix time in
+// microseconds, and so keeps that.
+int64_t KeyspaceRevisionFloor(int64_t known_revision, absl::Time backup_time) {
   constexpr int64_t kFifteenDigits = 100'000'000'000'000;
-  const absl::Time now = absl::Now(), epoch = absl::FromCivil(absl::CivilYear(2026), absl::UTCTimeZone());
-  const int64_t time =
-      known_revision < kFifteenDigits ? (now - epoch) / absl::Microseconds(10) : absl::ToUnixMicros(now);
-  return std::max(time, std::min(known_revision, etcd::kMaxLoadedRevision));
+  const absl::Time now = absl::Now();
+  const uint64_t floor = RevisionFloor(static_cast<uint64_t>(known_revision), backup_time, now, kKeyspaceRevisionStep);
+  const auto loadable = static_cast<int64_t>(std::min<uint64_t>(floor, etcd::kMaxLoadedRevision));
+  return known_revision < kFifteenDigits ? loadable : std::max(loadable, absl::ToUnixMicros(now));
 }
 
 int64_t RevisionOfHead(const BackupApi::SystemRow& row) {
@@ -125,7 +123,8 @@ absl::Status KeyspaceRestore::WriteAndOpen() {
     request.set_name(name);
     request.set_creation_id(CreationIdOf(head));
     request.set_head(head.value);
-    request.set_revision(RevisionFloor(std::max({above, RevisionOfHead(head), cluster_revisions_.at(name)})));
+    const int64_t known = std::max({above, RevisionOfHead(head), cluster_revisions_.at(name)});
+    request.set_revision(KeyspaceRevisionFloor(known, TimeOfBackup(backup_.manifest())));
     const auto opened = patience_.Repeat([&](absl::Duration left) { return call_.keyspaces->Open(request, left); });
     if (!opened.ok()) return opened.status();
   }

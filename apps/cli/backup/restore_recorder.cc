@@ -60,16 +60,25 @@ absl::Status RestoreRecorder::CheckCluster(const KvApi::ClusterStatus& cluster, 
   const BackupApi::RestoreRecord& last = *read;
   can_close_ = cluster.cluster_version >= kRestoreGuardVersion;
   is_own_backup_ = cluster.cluster_id == manifest_.cluster_id();
+  const bool again = call_.invocation.Has("--again"), mix = call_.invocation.Has("--mix");
   // A cluster without keys may be in use for its actors or keyspaces.
-  in_use_ = has_keys || call_.invocation.Has("--mix") ||
-            (call_.invocation.Has("--again") && (last.finished || is_own_backup_));
-  if (last.id == IdOfBackup(manifest_) || call_.invocation.Has("--mix")) return absl::OkStatus();
-  may_mix_ = has_keys && !is_own_backup_;
-  if (last.id == 0 || (last.finished && !may_mix_)) return absl::OkStatus();
+  in_use_ = has_keys || mix || (again && is_own_backup_);
+  if (mix) return absl::OkStatus();
+  if (last.id != 0 && !last.finished) {
+    if (last.id == IdOfBackup(manifest_)) return absl::OkStatus();
+    return absl::AlreadyExistsError(absl::StrCat(
+        "the cluster has an unfinished restore of ", Escaped(last.description),
+        ", and this is another one: ", DescribeBackup(manifest_),
+        "; nothing was restored; resume with the first, restore into a new cluster, or combine the two with --mix"));
+  }
+  // A restore may have been interrupted before it was recorded, or between finishing its record and opening the
+  // cluster.
+  const bool is_new_cluster = last.id == 0 && !in_use_;
+  if (!again || is_new_cluster || IsClosedForRestore(call_)) return absl::OkStatus();
   return absl::AlreadyExistsError(absl::StrCat(
-      last.finished ? "the cluster was restored from " : "the cluster has an unfinished restore of ",
-      Escaped(last.description), ", and this is another one: ", DescribeBackup(manifest_), "; nothing was restored; ",
-      last.finished ? "" : "resume with the first, ", "restore into a new cluster, or combine the two with --mix"));
+      "no restore is unfinished, so --again has nothing to resume",
+      last.id == 0 ? "" : "; the cluster was restored from " + Escaped(last.description),
+      "; nothing was restored; to write all of the backup's keys that are missing, even deleted ones, use --mix"));
 }
 
 absl::Status RestoreRecorder::CloseCluster() {
@@ -87,14 +96,7 @@ absl::Status RestoreRecorder::Finish() {
   return SetRestoring(call_, false, is_copy && !is_own_backup_ ? manifest_.cluster_id() : "", patience_);
 }
 
-absl::Status RestoreRecorder::Begin() {
-  if (may_mix_) {
-    call_.print.Note(
-        "warning: the cluster has keys, and no record that they came from this backup; the result may be a mix of "
-        "both");
-  }
-  return Store(/*finished=*/false);
-}
+absl::Status RestoreRecorder::Begin() { return Store(/*finished=*/false); }
 
 absl::Status RestoreRecorder::Store(bool finished) {
   const uint64_t id = IdOfBackup(manifest_);

@@ -1,5 +1,5 @@
-// Records in the cluster which backup is being restored. `status` then names an unfinished restore, and --again cannot
-// resume it with another backup.
+// Records in the cluster which backup is being restored. `status` then names an unfinished restore, and --again only
+// resumes that restore.
 //
 // It also closes a new cluster to applications until the restore has finished, and then names the backup's cluster as
 // the one whose clients may move here. Both need cluster version 16.
@@ -40,9 +40,8 @@ class RestoreRecorder {
   const BackupManifest& manifest_;
   Patience& patience_;
   uint64_t recorded_id_ = 0;  // as last seen
-  bool may_mix_ = false;
-  bool can_close_ = false;  // whether the cluster's version allows it
-  bool in_use_ = false;     // whether applications may depend on the cluster already
+  bool can_close_ = false;    // whether the cluster's version allows it
+  bool in_use_ = false;       // whether applications may depend on the cluster already
   bool is_own_backup_ = false;
 };
 

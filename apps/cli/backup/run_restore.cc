@@ -11,6 +11,7 @@
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/backup/key_restore.h"
 #include "apps/cli/backup/keyspace_restore.h"
+#include "apps/cli/backup/restore_protection.h"
 #include "apps/cli/backup/restore_recorder.h"
 #include "apps/cli/backup/restore_space.h"
 #include "apps/cli/backup/restore_splits.h"
@@ -18,23 +19,11 @@
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/revision_floor.h"
 #include "support/text.h"
 
 namespace troupe {
 namespace {
-
-bool RequiresEtcdLogin(const BackupReader::SystemRows& users) {
-  return std::ranges::count(users, kEtcdLoginRequiredKey, &BackupApi::SystemRow::key) > 0;
-}
-
-// For a restore that leaves out the backup's users.
-void WarnOfUnprotectedKeyspaces(CommandCall call, const BackupReader& backup) {
-  const absl::StatusOr<BackupReader::SystemRows> users = backup.ReadUsers();
-  if (!users.ok() || !RequiresEtcdLogin(*users) || call.invocation.Has("--skip-keyspaces")) return;
-  call.print.Note(
-      "warning: the backup's keyspaces needed a login, but its users are not restored; unless this cluster needs a "
-      "login too, anybody can use their keys; check with `etcdctl auth status`");
-}
 
 ExitCode RunSystemRowsRestore(CommandCall call, const BackupReader::SystemRows& rows, Patience& patience) {
   if (rows.empty()) return ExitCode::kDone;
@@ -61,8 +50,10 @@ ExitCode RestoreFailed(CommandCall call, const absl::Status& status, Printer::Ef
 // Any old shard's keys may end up in any new shard, so all shards continue above the highest old revision. Returns a
 // revision that all have passed.
 absl::StatusOr<uint64_t> RaiseRevisions(CommandCall call, const BackupManifest& manifest, Patience& patience) {
-  uint64_t highest = call.invocation.NumberOf("--above-revision", 0);
+  uint64_t highest = 0;
   for (const BackupManifest::Shard& shard : manifest.shards()) highest = std::max(highest, shard.revision());
+  highest = std::max(RevisionFloor(highest, TimeOfBackup(manifest), absl::Now(), kRevisionStep),
+                     call.invocation.NumberOf("--above-revision", 0));
   absl::StatusOr<uint64_t> raised;
   absl::Status status = patience.Try([&] {
     raised = call.api.backup().RaiseRevisions(highest, patience.left());
@@ -70,6 +61,15 @@ absl::StatusOr<uint64_t> RaiseRevisions(CommandCall call, const BackupManifest& 
   });
   if (!status.ok()) return status;
   return raised;
+}
+
+// Topics and state pools count for themselves, and read from the cluster map where to continue.
+absl::Status RaiseNumberFloor(CommandCall call, const KvApi::ClusterStatus& cluster, uint64_t floor,
+                              Patience& patience) {
+  if (cluster.cluster_version < kNumberFloorVersion) return absl::OkStatus();
+  cluster::v1::ConfigurePlacementRequest request;
+  request.set_number_floor(floor);
+  return patience.Try([&] { return call.placement.ConfigurePlacement(request, patience.left()); });
 }
 
 bool AddsToCluster(CommandCall call) { return call.invocation.Has("--again") || call.invocation.Has("--mix"); }
@@ -87,8 +87,8 @@ absl::StatusOr<bool> CheckForKeys(CommandCall call) {
   if (!page.ok()) return page.status();
   if (page->entries.empty() || AddsToCluster(call)) return !page->entries.empty();
   return absl::AlreadyExistsError(
-      "the cluster has keys already, and a backup is restored into an empty one; to resume an interrupted restore, or "
-      "to write only the keys that are missing, add --again");
+      "the cluster has keys already, and a backup is restored into an empty one; to resume an interrupted restore, "
+      "add --again; to write all keys that are missing, even deleted ones, add --mix");
 }
 
 absl::Status FinishRestore(CommandCall call, const BackupManifest& manifest, RestoreRecorder& recorder,
@@ -129,6 +129,7 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   RestoreRecorder recorder(call, backup.manifest(), patience);
   absl::Status fits = CheckFormatFits(backup.manifest(), *status);
   if (fits.ok()) fits = recorder.CheckCluster(*status, *has_keys);
+  if (fits.ok()) fits = CheckProtection(call, backup, patience);
   if (fits.ok()) fits = actors.CheckCluster(AddsToCluster(call));
   if (fits.ok()) fits = keyspaces.CheckCluster(AddsToCluster(call));
   const uint64_t key_and_actor_bytes = BytesOfFiles(restored.buckets()) + BytesOfFiles(restored.actors().files());
@@ -155,6 +156,7 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   }
   KeyRestore keys(call, progress, *has_keys);
   absl::Status written = recorder.Begin();
+  if (written.ok()) written = RaiseNumberFloor(call, *status, *raised, patience);
   if (written.ok()) written = keyspaces.CreateClosed();
   if (written.ok()) written = keys.Write(backup);
   if (written.ok()) written = keyspaces.WriteAndOpen();
@@ -182,8 +184,8 @@ ExitCode RestoreOnlyKeyspaces(CommandCall call, const std::string& source) {
   Patience patience(call, progress);
   KeyspaceRestore keyspaces(call, *backup, patience, progress);
   if (absl::Status whole = keyspaces.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
-  WarnOfUnprotectedKeyspaces(call, *backup);
   absl::Status written = CheckFormatFits(backup->manifest(), *status);
+  if (written.ok()) written = CheckProtection(call, *backup, patience);
   if (written.ok()) written = keyspaces.CheckCluster(AddsToCluster(call));
   RestoreSpace space(call, backup->manifest(), keyspaces.selected_bytes());
   if (written.ok()) written = space.Reserve(patience);
@@ -243,14 +245,11 @@ static ExitCode RunRestore(CommandCall call) {
   }
   auto system_rows = backup->ReadUsers();
   if (!system_rows.ok()) return FilesFailed(call, system_rows.status());
-  if (call.invocation.Has("--skip-users")) {
-    WarnOfUnprotectedKeyspaces(call, *backup);
-    system_rows->clear();
-  }
+  if (call.invocation.Has("--skip-users")) system_rows->clear();
   return RestoreBackup(call, *backup, *system_rows);
 }
 
-// Without --replace, --again and --mix, a restore refuses to touch a cluster's existing data.
+// Without --replace and --mix, a restore only writes to an empty cluster, or finishes what an earlier one has begun.
 static std::string RestoreConsequence(CommandCall call) {
   if (call.invocation.Has("--abandon")) return "This lets applications use the cluster, although data may be missing.";
   const std::vector<std::string> keyspaces = call.invocation.ValuesOf("--keyspace");
@@ -263,7 +262,7 @@ static std::string RestoreConsequence(CommandCall call) {
                            keyspaces.size() == 1 ? "keyspace " : "keyspaces ", Escaped(absl::StrJoin(keyspaces, ", ")),
                            ", and restores the backup's."));
   }
-  if (AddsToCluster(call)) {
+  if (call.invocation.Has("--mix")) {
     sentences.emplace_back(
         "This adds the backup's data to the cluster's for good, and brings back what was deleted since the backup.");
   }
@@ -278,13 +277,14 @@ Command DefineRestore() {
       .consequence = RestoreConsequence,
       .usage = "DIR [--FLAG...], or: restore --abandon",
       .arguments = {{.name = "DIR", .optional = true}},
-      .flags = {{"--again", "", "resume a restore: write missing keys, even deleted ones, and keep the rest"},
-                {"--mix", "", "like --again, even if another backup was restored into the cluster"},
+      .flags = {{"--again", "", "resume an unfinished restore of this backup"},
+                {"--mix", "", "add to a cluster in use: write missing keys, even deleted ones, and keep the rest"},
                 {"--abandon", "", "give up an unfinished restore, and let the cluster serve what it has"},
                 {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
                 {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},
                 {"--skip-keyspaces", "", "keep the cluster's etcd keyspaces instead of restoring the backup's"},
                 {"--skip-space-check", "", "begin even if the nodes seem to lack the disk space"},
+                {"--allow-unprotected", "", "restore data that needed a login into a cluster that needs none"},
                 {"--keyspace", "NAME", "restore only this etcd keyspace, also into a cluster in use; repeatable"},
                 {"--replace", "", "discard the cluster's etcd keyspaces that have the restored ones' names"},
                 {"--above-revision", "N", "also raise revisions above N, such as the highest fencing token in use",
@@ -299,7 +299,7 @@ Command DefineRestore() {
           "for --timeout (default 30s), and then fails without having written anything.\n\n"
           "What is restored:\n"
           "  keys       Each keeps its version, and gets the TTL that it had left at the time of the backup.\n"
-          "             Later writes get versions that are more than 2^32 above all those in the backup.\n"
+          "             New versions, and the numbers of topics and pools, jump above all earlier ones.\n"
           "  users      Users, roles and tokens are restored first.\n"
           "  keyspaces  An etcd keyspace opens once it is complete, and its watchers must list again.\n"
           "             If the cluster has a keyspace of the same name, add --skip-keyspaces to keep the\n"
@@ -307,8 +307,8 @@ Command DefineRestore() {
           "  actors     Durable actors come last.\n\n"
           "Until the restore has finished, the calls of applications fail with UNAVAILABLE. Clients of the\n"
           "cluster that was backed up then move to this one, if it has their endpoints.\n\n"
-          "To resume an interrupted restore, repeat it with --again. That writes the missing keys, and a\n"
-          "key that exists keeps its value. So to undo a write, delete the key and restore with --again.\n\n"
+          "To resume an interrupted restore, repeat it with --again. Data that needed a login is restored\n"
+          "only into a cluster that needs one too, unless you add --allow-unprotected.\n\n"
           "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
           "actors, actor_bytes, queued_messages, keyspaces, keyspace_bytes and kept_keyspaces.",
       .examples =

@@ -11,6 +11,7 @@
 
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/actors/topic_numbers.h"
 #include "kvstore/keyspace/slots.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
 #include "troupe/messaging/v1/durable_topics.pb.h"
@@ -50,7 +51,8 @@ std::optional<uint64_t> NumberOfTombstone(std::string_view actor, const pb::Acto
   const std::string& state = head.state().protobuf();
   if (TypeOfActor(actor) == kTopicActorType) {
     messaging::v1::TopicInfo topic;
-    return topic.ParseFromString(state) && topic.max_messages() == 0 ? std::optional(topic.last()) : std::nullopt;
+    if (!topic.ParseFromString(state) || topic.max_messages() != 0) return std::nullopt;
+    return SequenceAt(topic.gaps(), topic.last());
   }
   pb::StoredPool pool;
   return pool.ParseFromString(state) && pool.created() == 0 ? std::optional(pool.version()) : std::nullopt;

@@ -74,7 +74,8 @@ void KeyspaceOwner::Evaluate(std::shared_ptr<const BatchPlan> plan, Context& con
   BatchEnv env{.source = assignment_.source,
                .cluster_id = assignment_.cluster.self().cluster_id,
                .clock = confirmed_.running_clock->Now(context.Now()),
-               .seed = random_.Next()};
+               .seed = random_.Next(),
+               .number_floor = assignment_.router.routes().shared_map()->number_floor};
   env.source.state = confirmed_.state;
   if (const auto volumes = assignment_.space->volumes()) env.source.limits.reserve_bytes = volumes->usable_reserve;
   if (plan->kind == BatchPlan::Kind::kRequests) {

@@ -9,6 +9,7 @@
 #include "kvstore/etcd/owner/keyspace_lifecycle.h"
 #include "kvstore/etcd/owner/lease_permission.h"
 #include "kvstore/etcd/owner/lease_takeovers.h"
+#include "kvstore/keyspace/revision_floor.h"
 
 namespace troupe::etcd {
 namespace {
@@ -219,7 +220,9 @@ class BatchEvaluation {
     if (IsErasing(head_)) return Erase();
     if (head_.has_staged()) return ContinueDeletion();
     // A recovery may have lost writes. Opening the keyspace again skips ahead, so that their revisions do not recur.
-    if (head_.cluster_id() != env_.cluster_id) return lifecycle_.Open(/*above_revision=*/0);
+    if (head_.cluster_id() != env_.cluster_id) {
+      return lifecycle_.Open(static_cast<int64_t>(env_.number_floor) / (kKeyspaceRevisionStep / kRevisionStep));
+    }
     if (absl::Status compacted = CompactIfDue(); !compacted.ok()) return compacted;
     for (const int64_t lease : plan_.due_leases) {
       if (absl::Status expired = ExpireIfDue(lease); !expired.ok()) return expired;

@@ -45,8 +45,9 @@ struct BatchPlan {
 struct BatchEnv {
   RowSource source;
   std::string cluster_id;
-  uint64_t clock = 0;  // the shard's clock, in milliseconds
-  uint64_t seed = 0;   // for new IDs
+  uint64_t clock = 0;         // the shard's clock, in milliseconds
+  uint64_t seed = 0;          // for new IDs
+  uint64_t number_floor = 0;  // as in ClusterMap
   // Once this is false, further requests are deferred, so that costly ones cannot hold up the next renewals.
   std::function<bool()> has_time = [] { return true; };
 };

@@ -136,6 +136,7 @@ TEST_F(SystemRowsTest, ABackupReadsThemInPagesFromTheHeldView) {
   for (int i = 0; i < 4; ++i) WriteRange(i, i + 1, std::string(1 << 20, 'v'));
   BackupService& backup = cluster_.node("n2")->backup();
   kv::v1::HoldShardRequest hold;
+  hold.set_known_version(kNewestClusterVersion);
   hold.set_shard(cluster_.shard_map().PositionOf(RowShard()));
   EXPECT_EQ(Call(backup, &BackupService::HoldShard, hold).value().moment(), 0U) << "the shard has no keys";
   hold.set_with_system_rows(true);

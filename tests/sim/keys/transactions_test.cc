@@ -416,7 +416,9 @@ TEST_F(CrossShardTest, ASnapshotKeepsTheTtlsOfItsOwnTime) {
   ASSERT_TRUE(End(Begin(&KvService::Set, "key: '$a' ttl_ms: 5000")).ok());
   BackupService& backup = cluster_.node("n1")->backup();
   const int position = FirstMap().PositionOf(Shard(0));
-  const uint64_t view = Call(backup, &BackupService::OpenSnapshot, {}).value().shards(position).moment();
+  kv::v1::OpenSnapshotRequest open;
+  open.set_known_version(kNewestClusterVersion);
+  const uint64_t view = Call(backup, &BackupService::OpenSnapshot, open).value().shards(position).moment();
   Run(Seconds(20));
   const auto read = Parse<kv::v1::ReadShardRequest>(absl::StrCat("shard: ", position, " moment: ", view));
   const kv::v1::ReadShardResponse part = Call(backup, &BackupService::ReadShard, read).value();

@@ -198,7 +198,9 @@ class TransferTrial {
   void BackUp() {
     backup_.Clear();
     before_backup_ = acknowledged_;
-    caller_.Call(&TroupeNode::backup, &BackupService::OpenSnapshot, kv::v1::OpenSnapshotRequest(),
+    kv::v1::OpenSnapshotRequest open;
+    open.set_known_version(kNewestClusterVersion);
+    caller_.Call(&TroupeNode::backup, &BackupService::OpenSnapshot, open,
                  [this](const auto& snapshot) { snapshot.ok() ? CopyShard(*snapshot, 0) : BackUp(); });
   }
 

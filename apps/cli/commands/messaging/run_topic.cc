@@ -15,6 +15,7 @@
 #include "apps/cli/commands/messaging_input.h"
 #include "apps/cli/commands/placement_output.h"
 #include "clients/cpp/messaging/messaging_client.h"
+#include "durable/actors/topic_numbers.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 #include "troupe/messaging/v1/durable_topics.pb.h"
@@ -26,13 +27,12 @@ using messaging::v1::TopicInfo;
 
 // The stored messages with this sequence number or a higher one.
 uint64_t MessagesFrom(const TopicInfo& topic, uint64_t sequence) {
-  const uint64_t end = topic.last() + 1;
-  return end - std::min(end, std::max(sequence, topic.first()));
+  return MessagesBetween(topic.gaps(), std::max(sequence, topic.first()), topic.last() + 1);
 }
 
 // The messages from the consumer's cursor on that retention has deleted.
 uint64_t LostMessages(const TopicInfo& topic, const TopicInfo::Consumer& consumer) {
-  return topic.first() - std::min(topic.first(), consumer.next());
+  return MessagesBetween(topic.gaps(), consumer.next(), topic.first());
 }
 
 std::string FeedJson(const TopicInfo::Feed& feed) {
@@ -62,6 +62,7 @@ std::string TopicJson(const TopicInfo& topic) {
   json.Text("topic", topic.topic()).Number("messages", MessagesFrom(topic, 0));
   json.Number("max_messages", topic.max_messages()).Number("first", topic.first()).Number("last", topic.last());
   json.Number("max_age_ms", topic.max_age_ms()).Number("max_bytes", topic.max_bytes());
+  if (topic.keeps_unread()) json.Bool("keeps_unread", true);
   if (topic.has_bytes()) json.Number("bytes", topic.bytes());
   return json.Raw("consumers", JsonArray(consumers)).ToString();
 }
@@ -123,7 +124,8 @@ ExitCode DescribeDurableTopic(CommandCall call) {
   const uint64_t messages = MessagesFrom(*topic, 0);
   PrintLabeled(print, "Topic", Escaped(topic->topic()));
   PrintLabeled(print, "Messages", absl::StrCat(messages));
-  PrintLabeled(print, "Limit", absl::StrCat(topic->max_messages()));
+  PrintLabeled(print, "Limit",
+               absl::StrCat(topic->max_messages(), topic->keeps_unread() ? " (default: keeps unread messages)" : ""));
   PrintLabeled(print, "Bytes", topic->has_bytes() ? absl::StrCat(topic->bytes()) : "unknown");
   PrintLabeled(print, "Max bytes", topic->max_bytes() == 0 ? "none" : absl::StrCat(topic->max_bytes()));
   PrintLabeled(print, "Max age", MaxAgeText(*topic));
@@ -165,9 +167,9 @@ absl::StatusOr<TopicLimits> RetentionOfFlags(const Invocation& invocation) {
   TopicLimits limits;
   for (const std::string& text : invocation.ValuesOf("--max-messages")) {
     uint64_t count = 0;
-    if (!absl::SimpleAtoi(text, &count) || count == 0) {
+    if (text != "default" && (!absl::SimpleAtoi(text, &count) || count == 0)) {
       return absl::InvalidArgumentError(
-          "--max-messages must be a whole number of at least 1; every topic has this limit");
+          "--max-messages must be a whole number of at least 1, or default; every topic has this limit");
     }
     limits.max_messages = count;
   }
@@ -216,8 +218,8 @@ ExitCode SetTopicRetention(CommandCall call) {
 std::string TopicUpdateConsequence(CommandCall call) {
   const absl::StatusOr<TopicLimits> limits = RetentionOfFlags(call.invocation);
   if (!limits.ok()) return "";
-  // An age or size of zero removes that limit, which deletes nothing.
-  const bool sets_limit = limits->max_messages.has_value() || limits->max_bytes.value_or(0) != 0 ||
+  // An age or size of zero removes that limit, and the default number of messages deletes no unread one.
+  const bool sets_limit = limits->max_messages.value_or(0) != 0 || limits->max_bytes.value_or(0) != 0 ||
                           limits->max_age.value_or(absl::ZeroDuration()) != absl::ZeroDuration();
   if (!sets_limit) return "";
   return absl::StrCat("This permanently deletes any messages of the topic ", Escaped(call.invocation.arguments[0].text),
@@ -396,7 +398,7 @@ Command DefineTopic() {
       .name = "topic",
       .check = CheckNoFlagIsEmpty,
       .usage = "SUBCOMMAND [TOPIC] [--FLAG...]",
-      .flags = {{"--max-messages", "N", "create, update: keep the newest N messages (default 1,000,000)"},
+      .flags = {{"--max-messages", "N", "create, update: keep the newest N messages, read or not; or default"},
                 {"--max-age", "TIME", "create, update: delete messages after TIME, as in 90s or 7d; or none"},
                 {"--max-bytes", "SIZE", "create, update: keep at most SIZE, as in 512MiB; or none"},
                 {"--subject", "SUBJECT", "append: the messages' subject, such as eu.created"},
@@ -414,8 +416,9 @@ Command DefineTopic() {
       .summary = "manage durable topics, append messages and read them",
       .details =
           "A durable topic stores its messages in order, and numbers them. When it exceeds one of its\n"
-          "limits, the oldest messages are deleted. For messages that need not be stored, use publish and\n"
-          "subscribe.\n\n"
+          "limits, the oldest messages are deleted. The default limit of 1,000,000 messages deletes only\n"
+          "those that every consumer has read, and otherwise refuses the append. For messages that need\n"
+          "not be stored, use publish and subscribe.\n\n"
           "A consumer is a named cursor that the topic stores. With --consumer, read continues where that\n"
           "consumer has stopped. A running consumer follows a seek after its current batch. Stop a\n"
           "consumer before you delete its cursor, or it starts again at the oldest message.\n\n"

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "clients/cpp/internal/calls/backup_wire.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "troupe/kv/v1/backup.grpc.pb.h"
 
 namespace troupe {
@@ -52,13 +53,16 @@ absl::StatusOr<BackupApi::HeldShard> ClientBackup::HoldShard(uint32_t position, 
   request.set_shard(position);
   request.set_with_system_rows(true);
   request.set_live_position(true);
+  request.set_known_version(kNewestClusterVersion);
   const auto response = calls_.Call(&BackupStub::HoldShard, request, {timeout});
   if (!response.ok()) return response.status();
   return HeldShardOf(*response);
 }
 
 absl::StatusOr<std::vector<BackupApi::HeldShard>> ClientBackup::OpenSnapshot(absl::Duration timeout) {
-  const auto response = calls_.Call(&BackupStub::OpenSnapshot, {}, {timeout});
+  kv::v1::OpenSnapshotRequest request;
+  request.set_known_version(kNewestClusterVersion);
+  const auto response = calls_.Call(&BackupStub::OpenSnapshot, request, {timeout});
   if (!response.ok()) return response.status();
   std::vector<HeldShard> shards;
   shards.reserve(static_cast<size_t>(response->shards_size()));

@@ -1,6 +1,8 @@
 #include "apps/cli/shell/arguments.h"
 
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -86,6 +88,7 @@ absl::Status Choose(std::string_view text, const std::vector<std::pair<std::stri
 
 absl::Status ApplyValue(std::string_view flag, std::string_view value, Settings& settings) {
   if (flag == "--output") {
+    settings.format_given = true;
     return Choose<Format>(
         value, {{"table", Format::kTable}, {"plain", Format::kPlain}, {"json", Format::kJson}, {"raw", Format::kRaw}},
         settings.format);
@@ -468,6 +471,28 @@ absl::StatusOr<Settings> SettingsFromEnvironment(const std::function<const char*
   }
   if (const char* const token = environment("TROUPE_TOKEN")) settings.credentials.token = token;
   return settings;
+}
+
+std::map<std::string, std::string> ConnectionVariables(const Settings& settings,
+                                                       const std::function<const char*(const char*)>& environment) {
+  const Settings inherited = SettingsFromEnvironment(environment, /*stdout_is_terminal=*/false).value_or(Settings());
+  std::map<std::string, std::string> variables;
+  if (settings.endpoints != inherited.endpoints) variables["TROUPE_ENDPOINT"] = absl::StrJoin(settings.endpoints, ",");
+  if (settings.endpoints_only != inherited.endpoints_only) {
+    variables["TROUPE_ENDPOINTS_ONLY"] = settings.endpoints_only ? "true" : "false";
+  }
+  for (const auto& [variable, file] : {std::pair{"TROUPE_TLS_CA", &Credentials::tls_ca},
+                                       {"TROUPE_TLS_CERT", &Credentials::tls_cert},
+                                       {"TROUPE_TLS_KEY", &Credentials::tls_key},
+                                       {"TROUPE_TOKEN_FILE", &Credentials::token_file}}) {
+    const std::string& path = settings.credentials.*file;
+    if (path == inherited.credentials.*file) continue;
+    // The program may change its directory. An empty flag stays empty, and so overrides the variable there too.
+    std::error_code error;
+    const std::filesystem::path absolute = std::filesystem::absolute(path, error);
+    variables[variable] = error || path.empty() ? path : absolute.string();
+  }
+  return variables;
 }
 
 absl::StatusOr<std::vector<std::string>> ParseEndpoints(std::string_view text) {

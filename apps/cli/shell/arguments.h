@@ -34,6 +34,7 @@ struct Settings {
   // How long a command that reads or writes everything goes on while nothing succeeds. --timeout sets this, too.
   absl::Duration patience = absl::Seconds(30);
   Format format = Format::kTable;
+  bool format_given = false;  // by --output, and not by the kind of standard output
   ColorMode color = ColorMode::kAuto;
   bool keep_going = false;
   bool trace = false;
@@ -81,6 +82,10 @@ absl::StatusOr<Invocation> ParseArguments(const Statement& words, const Settings
 // The defaults, changed by the TROUPE_* variables as `environment` gives them (null: not set).
 absl::StatusOr<Settings> SettingsFromEnvironment(const std::function<const char*(const char*)>& environment,
                                                  bool stdout_is_terminal);
+
+// The TROUPE_* variables that must change in `environment`, so that a program reaches the cluster as `settings` do.
+std::map<std::string, std::string> ConnectionVariables(const Settings& settings,
+                                                       const std::function<const char*(const char*)>& environment);
 
 // Splits "a:1,b:2" into {"a:1", "b:2"}, at most kMaxEndpoints.
 absl::StatusOr<std::vector<std::string>> ParseEndpoints(std::string_view text);

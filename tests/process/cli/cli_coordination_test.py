@@ -145,6 +145,13 @@ class LockTest(CliJobsTest):
         self.assertEqual(self.cli(stdin="lock l -- cat\n" + "#" * 100000 + "\ncount\n"), "0\n")
         self.assert_released()
 
+    def test_the_command_calls_the_cluster_that_has_the_lock(self) -> None:
+        other = self.start_node(name="other")
+        self.cli("--endpoint=" + other.address, "--endpoints-only", "lock", "l", "--", "sh", "-c",
+                 'troupe set only "$TROUPE_ENDPOINTS_ONLY"')
+        self.assertEqual(self.cli("--endpoint=" + other.address, "get", "only"), "true\n")
+        self.cli("get", "only", code=NO)
+
     def test_waiters_get_the_lock_in_order_and_may_give_up(self):
         holder = self.start("lock", "l", "--ttl=1h").await_lines(1)
         waiters = [

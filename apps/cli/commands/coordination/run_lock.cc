@@ -2,6 +2,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
+#include <map>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -98,6 +100,7 @@ class LockRun {
   LockRun(CommandCall call, LockClaim claim)
       : print_(call.print),
         api_(*call.coordination),
+        settings_(call.invocation.settings),
         claim_(std::move(claim)),
         timeout_(call.invocation.settings.timeout),
         release_timeout_(timeout_),
@@ -197,13 +200,16 @@ class LockRun {
     GuardedCommand::Spec spec = {.words = claim_.command,
                                  .environment = console.environment,
                                  .inherit_stdin = console.values != nullptr || isatty(STDIN_FILENO) != 0};
-    const std::pair<std::string, std::string> variables[] = {{"TROUPE_LOCK_NAME=", claim_.name},
-                                                             {"TROUPE_LOCK_KEY=", entry.key},
-                                                             {"TROUPE_LOCK_TOKEN=", absl::StrCat(entry.token)},
-                                                             {"TROUPE_LOCK_LEASE=", FormatLeaseId(entry.lease)}};
-    for (const auto& variable : variables) {
-      std::erase_if(spec.environment, [&](const std::string& old) { return old.starts_with(variable.first); });
-      spec.environment.push_back(variable.first + variable.second);
+    // The token means something only in the cluster that has the lock, so the command's own calls must go there.
+    std::map<std::string, std::string> variables = ConnectionVariables(settings_, std::getenv);
+    variables.insert({{"TROUPE_LOCK_NAME", claim_.name},
+                      {"TROUPE_LOCK_KEY", entry.key},
+                      {"TROUPE_LOCK_TOKEN", absl::StrCat(entry.token)},
+                      {"TROUPE_LOCK_LEASE", FormatLeaseId(entry.lease)}});
+    for (const auto& [name, value] : variables) {
+      const std::string start = name + "=";
+      std::erase_if(spec.environment, [&start](const std::string& old) { return old.starts_with(start); });
+      spec.environment.push_back(start + value);
     }
     return spec;
   }
@@ -225,6 +231,7 @@ class LockRun {
 
   Printer& print_;
   CoordinationApi& api_;
+  const Settings& settings_;
   const LockClaim claim_;
   const absl::Duration timeout_;
   absl::Duration release_timeout_;
@@ -295,9 +302,10 @@ Command DefineLock() {
           .details =
               "Waiters get the lock in the order of their arrival.\n\n"
               "COMMAND runs without a shell. It finds the fencing token in TROUPE_LOCK_TOKEN, and also gets\n"
-              "TROUPE_LOCK_KEY, TROUPE_LOCK_LEASE and TROUPE_LOCK_NAME. troupe passes signals on to the\n"
-              "command, and exits with the command's exit code. Processes that the command leaves running are\n"
-              "stopped before the lock is released.\n\n"
+              "TROUPE_LOCK_KEY, TROUPE_LOCK_LEASE and TROUPE_LOCK_NAME. The flags for endpoints and\n"
+              "credentials become their variables, so that the command reaches the same cluster.\n\n"
+              "troupe passes signals on to the command, and exits with the command's exit code. Processes that\n"
+              "the command leaves running are stopped before the lock is released.\n\n"
               "If the lock is lost, or its lease is not renewed in time, the command and its children get\n"
               "SIGTERM and then SIGKILL, and the exit code is 125.",
           .examples = "lock backup -- ./backup.sh --full\nlock cron/report --wait=0 -- make report",

@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "actor/base/random.h"
 #include "cluster/app/call_error.h"
 #include "cluster/health/capacity.h"
@@ -34,9 +37,13 @@ template <>
 struct WireFormat<pubsub::ListLocalSubscriptions> {
   using Proto = messaging::v1::ListSubscriptionsRequest;
   static constexpr std::string_view kName = "pubsub.List";
-  static Proto ToProto(pubsub::ListLocalSubscriptions) { return {}; }
-  static absl::StatusOr<pubsub::ListLocalSubscriptions> FromProto(const Proto&) {
-    return pubsub::ListLocalSubscriptions();
+  static Proto ToProto(const pubsub::ListLocalSubscriptions& list) {
+    Proto out;
+    out.set_page_token(list.page_token);
+    return out;
+  }
+  static absl::StatusOr<pubsub::ListLocalSubscriptions> FromProto(const Proto& proto) {
+    return pubsub::ListLocalSubscriptions{proto.page_token()};
   }
 };
 
@@ -414,26 +421,39 @@ void Broker::Handle(SubscriberLeft left, Context& context) {
 
 void Broker::Handle(SubscriberCaughtUp caught_up, Context&) { subscribers_.Resume(caught_up.subscription); }
 
-ListSubscriptionsResponse Broker::Handle(ListLocalSubscriptions, Context&) { return subscribers_.List(node_); }
+ListSubscriptionsResponse Broker::Handle(ListLocalSubscriptions list, Context&) {
+  return subscribers_.List(node_, list.page_token);
+}
 
 Task<ListSubscriptionsResponse> Broker::Handle(ListAllSubscriptions list, Context&) {
+  std::map<std::string, std::string> tokens;
+  for (const absl::string_view part : absl::StrSplit(list.page_token, ',', absl::SkipEmpty())) {
+    const std::pair<std::string, std::string> token = absl::StrSplit(part, absl::MaxSplits('=', 1));
+    if (token.second.empty()) co_return absl::InvalidArgumentError("page_token was not issued by this cluster");
+    tokens.insert(token);
+  }
   std::vector<std::pair<std::string, Future<ListSubscriptionsResponse>>> parts;
   for (const swim::Member& member : cluster_.Members()) {
+    if (!list.page_token.empty() && !tokens.contains(member.node.name)) continue;
     const absl::StatusOr<Address<Broker>> broker = cluster_.Lookup<Broker>(BrokerName(member.node.name));
     if (member.state == swim::State::kLeft || absl::IsNotFound(broker.status())) continue;
-    parts.emplace_back(member.node.name, broker.ok() ? broker->Ask(ListLocalSubscriptions(), list.timeout)
-                                                     : ResolvedFuture<ListSubscriptionsResponse>(broker.status()));
+    parts.emplace_back(member.node.name,
+                       broker.ok() ? broker->Ask(ListLocalSubscriptions{tokens[member.node.name]}, list.timeout)
+                                   : ResolvedFuture<ListSubscriptionsResponse>(broker.status()));
   }
   ListSubscriptionsResponse response;
+  std::map<std::string, std::string> next_tokens;
   for (auto& [node, pending] : parts) {
     const absl::StatusOr<ListSubscriptionsResponse> part = co_await std::move(pending);
     if (part.ok()) {
       response.mutable_subscriptions()->MergeFrom(part->subscriptions());
       response.set_total(response.total() + part->total());
+      if (!part->next_page_token().empty()) next_tokens[node] = part->next_page_token();
     } else {
       response.add_unreachable_nodes(node);
     }
   }
+  response.set_next_page_token(absl::StrJoin(next_tokens, ",", absl::PairFormatter("=")));
   co_return response;
 }
 

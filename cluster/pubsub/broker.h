@@ -74,10 +74,12 @@ struct FrameFromBroker {
 };
 struct ListLocalSubscriptions {
   using Result = messaging::v1::ListSubscriptionsResponse;
+  std::string page_token = {};  // of this node's previous page
 };
 struct ListAllSubscriptions {
   using Result = messaging::v1::ListSubscriptionsResponse;
-  Duration timeout;  // for each node
+  Duration timeout;             // for each node
+  std::string page_token = {};  // the token of each node that has more, as in "n1=1017,n3=1204"
 };
 
 struct BrokerTick {};

@@ -1,5 +1,6 @@
 #include "cluster/pubsub/local_subscribers.h"
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/health/capacity.h"
@@ -154,11 +155,18 @@ BrokerFrame::Interest LocalSubscribers::InterestOf(uint64_t id) const {
   return interest;
 }
 
-messaging::v1::ListSubscriptionsResponse LocalSubscribers::List(const std::string& node) const {
+messaging::v1::ListSubscriptionsResponse LocalSubscribers::List(const std::string& node,
+                                                                const std::string& page_token) const {
   messaging::v1::ListSubscriptionsResponse response;
   response.set_total(subscribers_.size());
-  for (const auto& [id, subscriber] : subscribers_) {
-    if (response.subscriptions_size() == kMaxListed) break;
+  uint64_t first = 0;
+  if (!absl::SimpleAtoi(page_token, &first)) first = 0;
+  for (auto next = subscribers_.lower_bound(first); next != subscribers_.end(); ++next) {
+    const auto& [id, subscriber] = *next;
+    if (response.subscriptions_size() == kMaxListed) {
+      response.set_next_page_token(absl::StrCat(id));
+      break;
+    }
     auto& listed = *response.add_subscriptions();
     listed.set_node(node);
     listed.set_pattern(subscriber.filter.pattern());

@@ -58,7 +58,7 @@ class LocalSubscribers {
   size_t size() const { return subscribers_.size(); }
   std::vector<uint64_t> ids() const;
   BrokerFrame::Interest InterestOf(uint64_t id) const;
-  messaging::v1::ListSubscriptionsResponse List(const std::string& node) const;
+  messaging::v1::ListSubscriptionsResponse List(const std::string& node, const std::string& page_token) const;
 
  private:
   struct LocalSubscriber {

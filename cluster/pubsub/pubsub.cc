@@ -141,9 +141,9 @@ std::unique_ptr<ClientSession<SubscribeRequest>> PubSub::Subscribe(std::shared_p
   return std::make_unique<SubscriptionSession>(broker_, ++last_stream_, std::move(sink));
 }
 
-void PubSub::ListSubscriptions(const messaging::v1::ListSubscriptionsRequest&, Duration timeout,
+void PubSub::ListSubscriptions(const messaging::v1::ListSubscriptionsRequest& request, Duration timeout,
                                Done<messaging::v1::ListSubscriptionsResponse> done) {
-  AskBroker(broker_, pubsub::ListAllSubscriptions{timeout / 2}, timeout,
+  AskBroker(broker_, pubsub::ListAllSubscriptions{timeout / 2, request.page_token()}, timeout,
             "this node did not list the subscriptions before the deadline", std::move(done));
 }
 

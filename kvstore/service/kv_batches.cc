@@ -35,6 +35,7 @@ kv::v1::BatchGetResponse BatchGetResponseOf(std::vector<KeyReading>& readings) {
     if (!reading.record.has_value()) continue;
     result.set_version(reading.record->version);
     result.set_ttl_ms(reading.ttl_ms);
+    result.set_lease(reading.record->lease());
     result.set_value(std::move(reading.record->value));
     result.set_value_left_out(reading.left_out_bytes > 0);
   }

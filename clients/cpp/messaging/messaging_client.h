@@ -122,7 +122,8 @@ class MessagingClient {
   StatePoolRef state_pool(std::string name) { return {*calls_, std::move(name)}; }
 
   // For monitoring. Include the response's header, such as "troupe/messaging/v1/pubsub.pb.h".
-  absl::StatusOr<messaging::v1::ListSubscriptionsResponse> ListSubscriptions(absl::Duration timeout = kTimeout);
+  absl::StatusOr<messaging::v1::ListSubscriptionsResponse> ListSubscriptions(absl::Duration timeout = kTimeout,
+                                                                             const std::string& page_token = "");
   absl::StatusOr<messaging::v1::ListTopicsResponse> ListTopics(const std::string& page_token,
                                                                absl::Duration timeout = kTimeout);
   absl::StatusOr<messaging::v1::ListWorkerPoolsResponse> ListWorkerPools(absl::Duration timeout = kTimeout);

@@ -158,8 +158,11 @@ absl::Status MessagingClient::Subscribe(const std::string& pattern, const Handle
   return status;
 }
 
-absl::StatusOr<messaging::v1::ListSubscriptionsResponse> MessagingClient::ListSubscriptions(absl::Duration timeout) {
-  return calls_->Call(&PubSubStub::ListSubscriptions, {}, {timeout});
+absl::StatusOr<messaging::v1::ListSubscriptionsResponse> MessagingClient::ListSubscriptions(
+    absl::Duration timeout, const std::string& page_token) {
+  messaging::v1::ListSubscriptionsRequest request;
+  request.set_page_token(page_token);
+  return calls_->Call(&PubSubStub::ListSubscriptions, request, {timeout});
 }
 
 }  // namespace troupe

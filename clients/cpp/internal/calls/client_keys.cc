@@ -187,8 +187,8 @@ Future<std::vector<std::optional<KvApi::KeyValue>>> Client::GetTogether(const st
       if (result.value_left_out()) return absl::OutOfRangeError("the values of an atomic read exceed 2 MiB");
       keys_->Saw(result.shard(), result.revision());
       if (!result.exists()) continue;
-      entries[i] = KeyValue{keys[i],           std::move(*result.mutable_value()), result.version(), result.shard(),
-                            result.revision(), absl::Milliseconds(result.ttl_ms())};
+      entries[i] = KeyValue{keys[i],           std::move(*result.mutable_value()),  result.version(), result.shard(),
+                            result.revision(), absl::Milliseconds(result.ttl_ms()), result.lease()};
     }
     return entries;
   };

@@ -1109,9 +1109,12 @@ func (x *Accepted) GetNode() string {
 
 // Why a call failed, and whether its message reached the actor.
 type CallError struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reason        CallError_Reason       `protobuf:"varint,1,opt,name=reason,proto3,enum=troupe.actor.v1.CallError_Reason" json:"reason,omitempty"`
-	Delivery      CallError_Delivery     `protobuf:"varint,2,opt,name=delivery,proto3,enum=troupe.actor.v1.CallError_Delivery" json:"delivery,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Reason   CallError_Reason       `protobuf:"varint,1,opt,name=reason,proto3,enum=troupe.actor.v1.CallError_Reason" json:"reason,omitempty"`
+	Delivery CallError_Delivery     `protobuf:"varint,2,opt,name=delivery,proto3,enum=troupe.actor.v1.CallError_Delivery" json:"delivery,omitempty"`
+	// Set if the error's text has details that need the inspect permission: the text that other callers get. A handler
+	// that passes this error on must give it as InvocationResult.Turn.public_error.
+	PublicMessage *string `protobuf:"bytes,3,opt,name=public_message,json=publicMessage,proto3,oneof" json:"public_message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1158,6 +1161,13 @@ func (x *CallError) GetDelivery() CallError_Delivery {
 		return x.Delivery
 	}
 	return CallError_DELIVERY_UNSPECIFIED
+}
+
+func (x *CallError) GetPublicMessage() string {
+	if x != nil && x.PublicMessage != nil {
+		return *x.PublicMessage
+	}
+	return ""
 }
 
 type ClientFrames struct {
@@ -1812,10 +1822,11 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\x04json\x18\x04 \x01(\tH\x00R\x04jsonB\t\n" +
 	"\apayload\"\x1e\n" +
 	"\bAccepted\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"\x9d\x04\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\xdc\x04\n" +
 	"\tCallError\x129\n" +
 	"\x06reason\x18\x01 \x01(\x0e2!.troupe.actor.v1.CallError.ReasonR\x06reason\x12?\n" +
-	"\bdelivery\x18\x02 \x01(\x0e2#.troupe.actor.v1.CallError.DeliveryR\bdelivery\"\xb6\x02\n" +
+	"\bdelivery\x18\x02 \x01(\x0e2#.troupe.actor.v1.CallError.DeliveryR\bdelivery\x12*\n" +
+	"\x0epublic_message\x18\x03 \x01(\tH\x00R\rpublicMessage\x88\x01\x01\"\xb6\x02\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rUNKNOWN_ACTOR\x10\x01\x12\x13\n" +
@@ -1842,7 +1853,8 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\x14DELIVERY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rNOT_DELIVERED\x10\x01\x12\x13\n" +
 	"\x0fMAYBE_DELIVERED\x10\x02\x12\r\n" +
-	"\tDELIVERED\x10\x03\"D\n" +
+	"\tDELIVERED\x10\x03B\x11\n" +
+	"\x0f_public_message\"D\n" +
 	"\fClientFrames\x124\n" +
 	"\x06frames\x18\x01 \x03(\v2\x1c.troupe.actor.v1.ClientFrameR\x06frames\"\x9c\x01\n" +
 	"\vClientFrame\x12\x0e\n" +
@@ -1980,6 +1992,7 @@ func file_troupe_actor_v1_actor_proto_init() {
 		(*Reply_Protobuf)(nil),
 		(*Reply_Json)(nil),
 	}
+	file_troupe_actor_v1_actor_proto_msgTypes[10].OneofWrappers = []any{}
 	file_troupe_actor_v1_actor_proto_msgTypes[12].OneofWrappers = []any{
 		(*ClientFrame_Ask)(nil),
 		(*ClientFrame_Tell)(nil),

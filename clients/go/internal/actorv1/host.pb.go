@@ -1123,7 +1123,10 @@ type InvocationResult_Turn struct {
 	InvalidResult bool `protobuf:"varint,14,opt,name=invalid_result,json=invalidResult,proto3" json:"invalid_result,omitempty"`
 	// With `retry_after_ms`: the message waits for a rate limit, so it does not count as failing. This is
 	// ThrottleResponse.booking, of at most 64 bytes.
-	Booking       []byte `protobuf:"bytes,15,opt,name=booking,proto3" json:"booking,omitempty"`
+	Booking []byte `protobuf:"bytes,15,opt,name=booking,proto3" json:"booking,omitempty"`
+	// With `code`: what a caller without the inspect permission gets in place of `error`. It is the text that the
+	// handler chose, without causes. If it is empty, such a caller gets "internal error" and the message's ID.
+	PublicError   *string `protobuf:"bytes,16,opt,name=public_error,json=publicError,proto3,oneof" json:"public_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1263,6 +1266,13 @@ func (x *InvocationResult_Turn) GetBooking() []byte {
 	return nil
 }
 
+func (x *InvocationResult_Turn) GetPublicError() string {
+	if x != nil && x.PublicError != nil {
+		return *x.PublicError
+	}
+	return ""
+}
+
 var File_troupe_actor_v1_host_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_host_proto_rawDesc = "" +
@@ -1338,7 +1348,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\aattempt\x18\v \x01(\rR\aattempt\x12\x1d\n" +
 	"\abooking\x18\f \x01(\fH\x00R\abooking\x88\x01\x01B\n" +
 	"\n" +
-	"\b_booking\"\xbf\b\n" +
+	"\b_booking\"\xf8\b\n" +
 	"\x10InvocationResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12<\n" +
 	"\x05turns\x18\x02 \x03(\v2&.troupe.actor.v1.InvocationResult.TurnR\x05turns\x12\x1f\n" +
@@ -1362,7 +1372,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x04cron\x18\x06 \x01(\tH\x00R\x04cron\x12\x12\n" +
 	"\x04zone\x18\a \x01(\tR\x04zoneB\n" +
 	"\n" +
-	"\bschedule\x1a\xc0\x04\n" +
+	"\bschedule\x1a\xf9\x04\n" +
 	"\x04Turn\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1381,7 +1391,9 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\vundecodable\x18\f \x01(\bR\vundecodable\x12#\n" +
 	"\rdeletes_actor\x18\r \x01(\bR\fdeletesActor\x12%\n" +
 	"\x0einvalid_result\x18\x0e \x01(\bR\rinvalidResult\x12\x18\n" +
-	"\abooking\x18\x0f \x01(\fR\abooking2V\n" +
+	"\abooking\x18\x0f \x01(\fR\abooking\x12&\n" +
+	"\fpublic_error\x18\x10 \x01(\tH\x00R\vpublicError\x88\x01\x01B\x0f\n" +
+	"\r_public_error2V\n" +
 	"\vHostService\x12G\n" +
 	"\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x010\x01B\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
 
@@ -1445,6 +1457,7 @@ func file_troupe_actor_v1_host_proto_init() {
 		(*InvocationResult_Reminder_EveryMs)(nil),
 		(*InvocationResult_Reminder_Cron)(nil),
 	}
+	file_troupe_actor_v1_host_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

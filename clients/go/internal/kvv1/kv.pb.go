@@ -1567,7 +1567,9 @@ type KeyResult struct {
 	// Whether the value was left out, since the answer has at most 2 MiB. Get gives it.
 	ValueLeftOut bool `protobuf:"varint,6,opt,name=value_left_out,json=valueLeftOut,proto3" json:"value_left_out,omitempty"`
 	// The time that the key has left; 0 if it has no end.
-	TtlMs         uint64 `protobuf:"varint,7,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	TtlMs uint64 `protobuf:"varint,7,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	// The lease that the key is attached to; 0 for none.
+	Lease         uint64 `protobuf:"varint,8,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1647,6 +1649,13 @@ func (x *KeyResult) GetValueLeftOut() bool {
 func (x *KeyResult) GetTtlMs() uint64 {
 	if x != nil {
 		return x.TtlMs
+	}
+	return 0
+}
+
+func (x *KeyResult) GetLease() uint64 {
+	if x != nil {
+		return x.Lease
 	}
 	return 0
 }
@@ -2969,12 +2978,13 @@ func (x *BatchWriteResponse_Outcome) GetState() *KeyState {
 type TxnRequest_Compare struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// The key's version or value is on the left of the relation.
+	// The key's version, value or number is on the left of the relation.
 	Relation TxnRequest_Compare_Relation `protobuf:"varint,2,opt,name=relation,proto3,enum=troupe.kv.v1.TxnRequest_Compare_Relation" json:"relation,omitempty"`
 	// Types that are valid to be assigned to Target:
 	//
 	//	*TxnRequest_Compare_Version
 	//	*TxnRequest_Compare_Value
+	//	*TxnRequest_Compare_Number
 	Target        isTxnRequest_Compare_Target `protobuf_oneof:"target"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3049,6 +3059,15 @@ func (x *TxnRequest_Compare) GetValue() []byte {
 	return nil
 }
 
+func (x *TxnRequest_Compare) GetNumber() int64 {
+	if x != nil {
+		if x, ok := x.Target.(*TxnRequest_Compare_Number); ok {
+			return x.Number
+		}
+	}
+	return 0
+}
+
 type isTxnRequest_Compare_Target interface {
 	isTxnRequest_Compare_Target()
 }
@@ -3063,9 +3082,17 @@ type TxnRequest_Compare_Value struct {
 	Value []byte `protobuf:"bytes,4,opt,name=value,proto3,oneof"`
 }
 
+type TxnRequest_Compare_Number struct {
+	// The value as an integer, as an increment reads it: a missing key counts as 0, and a value that is no integer
+	// of 64 bits fails the transaction with FAILED_PRECONDITION. Needs cluster version 16.
+	Number int64 `protobuf:"zigzag64,5,opt,name=number,proto3,oneof"`
+}
+
 func (*TxnRequest_Compare_Version) isTxnRequest_Compare_Target() {}
 
 func (*TxnRequest_Compare_Value) isTxnRequest_Compare_Target() {}
+
+func (*TxnRequest_Compare_Number) isTxnRequest_Compare_Target() {}
 
 type TxnRequest_Get struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4140,7 +4167,7 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\x06atomic\x18\x03 \x01(\bR\x06atomic\"]\n" +
 	"\x10BatchGetResponse\x121\n" +
 	"\aresults\x18\x01 \x03(\v2\x17.troupe.kv.v1.KeyResultR\aresults\x12\x16\n" +
-	"\x06atomic\x18\x02 \x01(\bR\x06atomic\"\xc2\x01\n" +
+	"\x06atomic\x18\x02 \x01(\bR\x06atomic\"\xd8\x01\n" +
 	"\tKeyResult\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
@@ -4148,7 +4175,8 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\x05shard\x18\x04 \x01(\rR\x05shard\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12$\n" +
 	"\x0evalue_left_out\x18\x06 \x01(\bR\fvalueLeftOut\x12\x15\n" +
-	"\x06ttl_ms\x18\a \x01(\x04R\x05ttlMs\"\xb8\x02\n" +
+	"\x06ttl_ms\x18\a \x01(\x04R\x05ttlMs\x12\x14\n" +
+	"\x05lease\x18\b \x01(\x04R\x05lease\"\xb8\x02\n" +
 	"\x11BatchWriteRequest\x12=\n" +
 	"\x06writes\x18\x01 \x03(\v2%.troupe.kv.v1.BatchWriteRequest.WriteR\x06writes\x12\x1d\n" +
 	"\n" +
@@ -4189,19 +4217,20 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\x0eSetTtlResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\xad\a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xc7\a\n" +
 	"\n" +
 	"TxnRequest\x12:\n" +
 	"\acompare\x18\x01 \x03(\v2 .troupe.kv.v1.TxnRequest.CompareR\acompare\x12<\n" +
 	"\asuccess\x18\x02 \x03(\v2\".troupe.kv.v1.TxnRequest.OperationR\asuccess\x12<\n" +
 	"\afailure\x18\x03 \x03(\v2\".troupe.kv.v1.TxnRequest.OperationR\afailure\x126\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\v2\x17.troupe.kv.v1.RequestIdR\trequestId\x1a\xdd\x01\n" +
+	"request_id\x18\x04 \x01(\v2\x17.troupe.kv.v1.RequestIdR\trequestId\x1a\xf7\x01\n" +
 	"\aCompare\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12E\n" +
 	"\brelation\x18\x02 \x01(\x0e2).troupe.kv.v1.TxnRequest.Compare.RelationR\brelation\x12\x1a\n" +
 	"\aversion\x18\x03 \x01(\x04H\x00R\aversion\x12\x16\n" +
-	"\x05value\x18\x04 \x01(\fH\x00R\x05value\";\n" +
+	"\x05value\x18\x04 \x01(\fH\x00R\x05value\x12\x18\n" +
+	"\x06number\x18\x05 \x01(\x12H\x00R\x06number\";\n" +
 	"\bRelation\x12\t\n" +
 	"\x05EQUAL\x10\x00\x12\r\n" +
 	"\tNOT_EQUAL\x10\x01\x12\b\n" +
@@ -4517,6 +4546,7 @@ func file_troupe_kv_v1_kv_proto_init() {
 	file_troupe_kv_v1_kv_proto_msgTypes[41].OneofWrappers = []any{
 		(*TxnRequest_Compare_Version)(nil),
 		(*TxnRequest_Compare_Value)(nil),
+		(*TxnRequest_Compare_Number)(nil),
 	}
 	file_troupe_kv_v1_kv_proto_msgTypes[46].OneofWrappers = []any{
 		(*TxnRequest_Operation_Get)(nil),

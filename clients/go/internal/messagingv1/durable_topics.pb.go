@@ -26,7 +26,7 @@ const (
 
 type StoredMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The node sets these two. Sequence numbers grow by one with each message.
+	// The node sets these two. Sequence numbers grow by one with each message, but jump after a restore or a recovery.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	TimeMs   int64  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// Words that a consumer's filter can match, such as "eu.created". Optional.
@@ -108,6 +108,12 @@ type TopicInfo struct {
 	MaxBytes uint64 `protobuf:"varint,7,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	// The size of the kept messages' data and subjects. Absent for a topic of release 0.3, until that is counted.
 	Bytes *uint64 `protobuf:"varint,8,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
+	// Ascending. No message has these numbers, so leave them out when you count messages.
+	Gaps []*TopicInfo_Gap `protobuf:"bytes,9,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// Whether `max_messages` is the default limit, which deletes only the messages that all consumers have passed.
+	KeepsUnread bool `protobuf:"varint,10,opt,name=keeps_unread,json=keepsUnread,proto3" json:"keeps_unread,omitempty"`
+	// Only stored: a user has set `max_messages` to the very number that is also the default.
+	ChoseDefaultNumber bool `protobuf:"varint,12,opt,name=chose_default_number,json=choseDefaultNumber,proto3" json:"chose_default_number,omitempty"`
 	// Only stored, like `index`: `last` when the topic was created. It tells the topic from earlier ones of its name.
 	Incarnation uint64 `protobuf:"varint,14,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// Only stored: the highest Feed.epoch so far.
@@ -203,6 +209,27 @@ func (x *TopicInfo) GetBytes() uint64 {
 	return 0
 }
 
+func (x *TopicInfo) GetGaps() []*TopicInfo_Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *TopicInfo) GetKeepsUnread() bool {
+	if x != nil {
+		return x.KeepsUnread
+	}
+	return false
+}
+
+func (x *TopicInfo) GetChoseDefaultNumber() bool {
+	if x != nil {
+		return x.ChoseDefaultNumber
+	}
+	return false
+}
+
 func (x *TopicInfo) GetIncarnation() uint64 {
 	if x != nil {
 		return x.Incarnation
@@ -227,7 +254,8 @@ func (x *TopicInfo) GetIndex() *TopicInfo_Index {
 type CreateTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	// Older messages are deleted, whether they were consumed or not. 0 means 1,000,000.
+	// Older messages are deleted, whether they were consumed or not. 0 means the default limit: the topic keeps 1,000,000
+	// messages, and refuses an append that would delete one that a consumer has not passed.
 	MaxMessages uint64          `protobuf:"varint,2,opt,name=max_messages,json=maxMessages,proto3" json:"max_messages,omitempty"`
 	RequestId   *actorv1.CallId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Further limits, where 0 means none. An age is at least a second. Bytes are counted as in TopicInfo, and an
@@ -1467,6 +1495,59 @@ func (x *TopicInfo_Consumer) GetFeed() *TopicInfo_Feed {
 	return nil
 }
 
+// Sequence numbers that a restore or a recovery has passed over, because the earlier cluster may have used them.
+type TopicInfo_Gap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicInfo_Gap) Reset() {
+	*x = TopicInfo_Gap{}
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicInfo_Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicInfo_Gap) ProtoMessage() {}
+
+func (x *TopicInfo_Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicInfo_Gap.ProtoReflect.Descriptor instead.
+func (*TopicInfo_Gap) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 2}
+}
+
+func (x *TopicInfo_Gap) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *TopicInfo_Gap) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
 // Nodes store this message, and `index` is theirs alone: no response has it. See durable/messaging/message_index.h.
 type TopicInfo_Index struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1493,7 +1574,7 @@ type TopicInfo_Index struct {
 
 func (x *TopicInfo_Index) Reset() {
 	*x = TopicInfo_Index{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1505,7 +1586,7 @@ func (x *TopicInfo_Index) String() string {
 func (*TopicInfo_Index) ProtoMessage() {}
 
 func (x *TopicInfo_Index) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1518,7 +1599,7 @@ func (x *TopicInfo_Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicInfo_Index.ProtoReflect.Descriptor instead.
 func (*TopicInfo_Index) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 2}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 3}
 }
 
 func (x *TopicInfo_Index) GetBegin() uint64 {
@@ -1607,7 +1688,7 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xc0\a\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xfe\b\n" +
 	"\tTopicInfo\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\fmax_messages\x18\x02 \x01(\x04R\vmaxMessages\x12\x14\n" +
@@ -1617,7 +1698,11 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\n" +
 	"max_age_ms\x18\x06 \x01(\x04R\bmaxAgeMs\x12\x1b\n" +
 	"\tmax_bytes\x18\a \x01(\x04R\bmaxBytes\x12\x19\n" +
-	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x12 \n" +
+	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x126\n" +
+	"\x04gaps\x18\t \x03(\v2\".troupe.messaging.v1.TopicInfo.GapR\x04gaps\x12!\n" +
+	"\fkeeps_unread\x18\n" +
+	" \x01(\bR\vkeepsUnread\x120\n" +
+	"\x14chose_default_number\x18\f \x01(\bR\x12choseDefaultNumber\x12 \n" +
 	"\vincarnation\x18\x0e \x01(\x04R\vincarnation\x12&\n" +
 	"\x0flast_feed_epoch\x18\r \x01(\x04R\rlastFeedEpoch\x12:\n" +
 	"\x05index\x18\x0f \x01(\v2$.troupe.messaging.v1.TopicInfo.IndexR\x05index\x1a\x7f\n" +
@@ -1632,7 +1717,10 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x18\n" +
 	"\arewinds\x18\x03 \x01(\x04R\arewinds\x127\n" +
-	"\x04feed\x18\x04 \x01(\v2#.troupe.messaging.v1.TopicInfo.FeedR\x04feed\x1a\x99\x02\n" +
+	"\x04feed\x18\x04 \x01(\v2#.troupe.messaging.v1.TopicInfo.FeedR\x04feed\x1a/\n" +
+	"\x03Gap\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\x1a\x99\x02\n" +
 	"\x05Index\x12\x14\n" +
 	"\x05begin\x18\x01 \x01(\x04R\x05begin\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x04R\x03end\x12\x14\n" +
@@ -1769,7 +1857,7 @@ func file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP() []byte {
 	return file_troupe_messaging_v1_durable_topics_proto_rawDescData
 }
 
-var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_troupe_messaging_v1_durable_topics_proto_goTypes = []any{
 	(*StoredMessage)(nil),          // 0: troupe.messaging.v1.StoredMessage
 	(*TopicInfo)(nil),              // 1: troupe.messaging.v1.TopicInfo
@@ -1793,49 +1881,51 @@ var file_troupe_messaging_v1_durable_topics_proto_goTypes = []any{
 	(*CreateFeedResponse)(nil),     // 19: troupe.messaging.v1.CreateFeedResponse
 	(*TopicInfo_Feed)(nil),         // 20: troupe.messaging.v1.TopicInfo.Feed
 	(*TopicInfo_Consumer)(nil),     // 21: troupe.messaging.v1.TopicInfo.Consumer
-	(*TopicInfo_Index)(nil),        // 22: troupe.messaging.v1.TopicInfo.Index
-	(*actorv1.CallId)(nil),         // 23: troupe.actor.v1.CallId
+	(*TopicInfo_Gap)(nil),          // 22: troupe.messaging.v1.TopicInfo.Gap
+	(*TopicInfo_Index)(nil),        // 23: troupe.messaging.v1.TopicInfo.Index
+	(*actorv1.CallId)(nil),         // 24: troupe.actor.v1.CallId
 }
 var file_troupe_messaging_v1_durable_topics_proto_depIdxs = []int32{
 	21, // 0: troupe.messaging.v1.TopicInfo.consumers:type_name -> troupe.messaging.v1.TopicInfo.Consumer
-	22, // 1: troupe.messaging.v1.TopicInfo.index:type_name -> troupe.messaging.v1.TopicInfo.Index
-	23, // 2: troupe.messaging.v1.CreateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	23, // 3: troupe.messaging.v1.UpdateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	23, // 4: troupe.messaging.v1.DeleteTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	1,  // 5: troupe.messaging.v1.ListTopicsResponse.topics:type_name -> troupe.messaging.v1.TopicInfo
-	0,  // 6: troupe.messaging.v1.AppendRequest.messages:type_name -> troupe.messaging.v1.StoredMessage
-	23, // 7: troupe.messaging.v1.AppendRequest.request_id:type_name -> troupe.actor.v1.CallId
-	0,  // 8: troupe.messaging.v1.FetchResponse.messages:type_name -> troupe.messaging.v1.StoredMessage
-	23, // 9: troupe.messaging.v1.CommitCursorRequest.request_id:type_name -> troupe.actor.v1.CallId
-	23, // 10: troupe.messaging.v1.DeleteConsumerRequest.request_id:type_name -> troupe.actor.v1.CallId
-	20, // 11: troupe.messaging.v1.TopicInfo.Consumer.feed:type_name -> troupe.messaging.v1.TopicInfo.Feed
-	2,  // 12: troupe.messaging.v1.DurableTopicService.CreateTopic:input_type -> troupe.messaging.v1.CreateTopicRequest
-	3,  // 13: troupe.messaging.v1.DurableTopicService.UpdateTopic:input_type -> troupe.messaging.v1.UpdateTopicRequest
-	5,  // 14: troupe.messaging.v1.DurableTopicService.DeleteTopic:input_type -> troupe.messaging.v1.DeleteTopicRequest
-	7,  // 15: troupe.messaging.v1.DurableTopicService.DescribeTopic:input_type -> troupe.messaging.v1.DescribeTopicRequest
-	8,  // 16: troupe.messaging.v1.DurableTopicService.ListTopics:input_type -> troupe.messaging.v1.ListTopicsRequest
-	10, // 17: troupe.messaging.v1.DurableTopicService.Append:input_type -> troupe.messaging.v1.AppendRequest
-	10, // 18: troupe.messaging.v1.DurableTopicService.AppendOnce:input_type -> troupe.messaging.v1.AppendRequest
-	12, // 19: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
-	14, // 20: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
-	16, // 21: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
-	18, // 22: troupe.messaging.v1.DurableTopicService.CreateFeed:input_type -> troupe.messaging.v1.CreateFeedRequest
-	4,  // 23: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
-	1,  // 24: troupe.messaging.v1.DurableTopicService.UpdateTopic:output_type -> troupe.messaging.v1.TopicInfo
-	6,  // 25: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
-	1,  // 26: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
-	9,  // 27: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
-	11, // 28: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
-	11, // 29: troupe.messaging.v1.DurableTopicService.AppendOnce:output_type -> troupe.messaging.v1.AppendResponse
-	13, // 30: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
-	15, // 31: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
-	17, // 32: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
-	19, // 33: troupe.messaging.v1.DurableTopicService.CreateFeed:output_type -> troupe.messaging.v1.CreateFeedResponse
-	23, // [23:34] is the sub-list for method output_type
-	12, // [12:23] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	22, // 1: troupe.messaging.v1.TopicInfo.gaps:type_name -> troupe.messaging.v1.TopicInfo.Gap
+	23, // 2: troupe.messaging.v1.TopicInfo.index:type_name -> troupe.messaging.v1.TopicInfo.Index
+	24, // 3: troupe.messaging.v1.CreateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	24, // 4: troupe.messaging.v1.UpdateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	24, // 5: troupe.messaging.v1.DeleteTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	1,  // 6: troupe.messaging.v1.ListTopicsResponse.topics:type_name -> troupe.messaging.v1.TopicInfo
+	0,  // 7: troupe.messaging.v1.AppendRequest.messages:type_name -> troupe.messaging.v1.StoredMessage
+	24, // 8: troupe.messaging.v1.AppendRequest.request_id:type_name -> troupe.actor.v1.CallId
+	0,  // 9: troupe.messaging.v1.FetchResponse.messages:type_name -> troupe.messaging.v1.StoredMessage
+	24, // 10: troupe.messaging.v1.CommitCursorRequest.request_id:type_name -> troupe.actor.v1.CallId
+	24, // 11: troupe.messaging.v1.DeleteConsumerRequest.request_id:type_name -> troupe.actor.v1.CallId
+	20, // 12: troupe.messaging.v1.TopicInfo.Consumer.feed:type_name -> troupe.messaging.v1.TopicInfo.Feed
+	2,  // 13: troupe.messaging.v1.DurableTopicService.CreateTopic:input_type -> troupe.messaging.v1.CreateTopicRequest
+	3,  // 14: troupe.messaging.v1.DurableTopicService.UpdateTopic:input_type -> troupe.messaging.v1.UpdateTopicRequest
+	5,  // 15: troupe.messaging.v1.DurableTopicService.DeleteTopic:input_type -> troupe.messaging.v1.DeleteTopicRequest
+	7,  // 16: troupe.messaging.v1.DurableTopicService.DescribeTopic:input_type -> troupe.messaging.v1.DescribeTopicRequest
+	8,  // 17: troupe.messaging.v1.DurableTopicService.ListTopics:input_type -> troupe.messaging.v1.ListTopicsRequest
+	10, // 18: troupe.messaging.v1.DurableTopicService.Append:input_type -> troupe.messaging.v1.AppendRequest
+	10, // 19: troupe.messaging.v1.DurableTopicService.AppendOnce:input_type -> troupe.messaging.v1.AppendRequest
+	12, // 20: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
+	14, // 21: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
+	16, // 22: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
+	18, // 23: troupe.messaging.v1.DurableTopicService.CreateFeed:input_type -> troupe.messaging.v1.CreateFeedRequest
+	4,  // 24: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
+	1,  // 25: troupe.messaging.v1.DurableTopicService.UpdateTopic:output_type -> troupe.messaging.v1.TopicInfo
+	6,  // 26: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
+	1,  // 27: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
+	9,  // 28: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
+	11, // 29: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
+	11, // 30: troupe.messaging.v1.DurableTopicService.AppendOnce:output_type -> troupe.messaging.v1.AppendResponse
+	13, // 31: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
+	15, // 32: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
+	17, // 33: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
+	19, // 34: troupe.messaging.v1.DurableTopicService.CreateFeed:output_type -> troupe.messaging.v1.CreateFeedResponse
+	24, // [24:35] is the sub-list for method output_type
+	13, // [13:24] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_troupe_messaging_v1_durable_topics_proto_init() }
@@ -1855,7 +1945,7 @@ func file_troupe_messaging_v1_durable_topics_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_messaging_v1_durable_topics_proto_rawDesc), len(file_troupe_messaging_v1_durable_topics_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -47,7 +47,8 @@ const (
 type DurableTopicServiceClient interface {
 	// Leaves an existing topic as it is.
 	CreateTopic(ctx context.Context, in *CreateTopicRequest, opts ...grpc.CallOption) (*CreateTopicResponse, error)
-	// Changes the retention. Messages beyond the new limits are deleted.
+	// Changes the retention. Messages beyond the new limits are deleted. FAILED_PRECONDITION if a return to the default
+	// limit would delete messages that a consumer has not passed.
 	UpdateTopic(ctx context.Context, in *UpdateTopicRequest, opts ...grpc.CallOption) (*TopicInfo, error)
 	// Deletes the topic with its messages and consumers. A new topic of that name continues the numbering.
 	DeleteTopic(ctx context.Context, in *DeleteTopicRequest, opts ...grpc.CallOption) (*DeleteTopicResponse, error)
@@ -55,7 +56,8 @@ type DurableTopicServiceClient interface {
 	DescribeTopic(ctx context.Context, in *DescribeTopicRequest, opts ...grpc.CallOption) (*TopicInfo, error)
 	// Lists the topics in pages, each of which is sorted by name.
 	ListTopics(ctx context.Context, in *ListTopicsRequest, opts ...grpc.CallOption) (*ListTopicsResponse, error)
-	// Appends all messages or none, and replies once they are committed.
+	// Appends all messages or none, and replies once they are committed. RESOURCE_EXHAUSTED if the default limit has no
+	// room for them, because a consumer has not passed the oldest messages.
 	Append(ctx context.Context, in *AppendRequest, opts ...grpc.CallOption) (*AppendResponse, error)
 	// Append with a required `idempotency_key`.
 	AppendOnce(ctx context.Context, in *AppendRequest, opts ...grpc.CallOption) (*AppendResponse, error)
@@ -202,7 +204,8 @@ func (c *durableTopicServiceClient) CreateFeed(ctx context.Context, in *CreateFe
 type DurableTopicServiceServer interface {
 	// Leaves an existing topic as it is.
 	CreateTopic(context.Context, *CreateTopicRequest) (*CreateTopicResponse, error)
-	// Changes the retention. Messages beyond the new limits are deleted.
+	// Changes the retention. Messages beyond the new limits are deleted. FAILED_PRECONDITION if a return to the default
+	// limit would delete messages that a consumer has not passed.
 	UpdateTopic(context.Context, *UpdateTopicRequest) (*TopicInfo, error)
 	// Deletes the topic with its messages and consumers. A new topic of that name continues the numbering.
 	DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error)
@@ -210,7 +213,8 @@ type DurableTopicServiceServer interface {
 	DescribeTopic(context.Context, *DescribeTopicRequest) (*TopicInfo, error)
 	// Lists the topics in pages, each of which is sorted by name.
 	ListTopics(context.Context, *ListTopicsRequest) (*ListTopicsResponse, error)
-	// Appends all messages or none, and replies once they are committed.
+	// Appends all messages or none, and replies once they are committed. RESOURCE_EXHAUSTED if the default limit has no
+	// room for them, because a consumer has not passed the oldest messages.
 	Append(context.Context, *AppendRequest) (*AppendResponse, error)
 	// Append with a required `idempotency_key`.
 	AppendOnce(context.Context, *AppendRequest) (*AppendResponse, error)

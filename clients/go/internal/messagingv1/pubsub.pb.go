@@ -433,7 +433,9 @@ func (x *SubscribeResponse) GetMessages() []*TopicMessage {
 }
 
 type ListSubscriptionsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The `next_page_token` of the previous page; empty at first.
+	PageToken     string `protobuf:"bytes,1,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -468,15 +470,24 @@ func (*ListSubscriptionsRequest) Descriptor() ([]byte, []int) {
 	return file_troupe_messaging_v1_pubsub_proto_rawDescGZIP(), []int{7}
 }
 
+func (x *ListSubscriptionsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
 type ListSubscriptionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1,000 of each node.
 	Subscriptions []*ListSubscriptionsResponse_Subscription `protobuf:"bytes,1,rep,name=subscriptions,proto3" json:"subscriptions,omitempty"`
-	// Including those that are not listed.
+	// On the first page, the number of subscriptions on all pages.
 	Total            uint64   `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	UnreachableNodes []string `protobuf:"bytes,3,rep,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,4,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListSubscriptionsResponse) Reset() {
@@ -528,6 +539,13 @@ func (x *ListSubscriptionsResponse) GetUnreachableNodes() []string {
 		return x.UnreachableNodes
 	}
 	return nil
+}
+
+func (x *ListSubscriptionsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 type SubscribeRequest_Open struct {
@@ -835,12 +853,15 @@ const file_troupe_messaging_v1_pubsub_proto_rawDesc = "" +
 	"\x03gap\x18\x02 \x01(\v2*.troupe.messaging.v1.SubscribeResponse.GapR\x03gap\x12=\n" +
 	"\bmessages\x18\x03 \x03(\v2!.troupe.messaging.v1.TopicMessageR\bmessages\x1a\x1f\n" +
 	"\x03Gap\x12\x18\n" +
-	"\adropped\x18\x01 \x01(\x04R\adropped\"\x1a\n" +
-	"\x18ListSubscriptionsRequest\"\x89\x03\n" +
+	"\adropped\x18\x01 \x01(\x04R\adropped\"9\n" +
+	"\x18ListSubscriptionsRequest\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x01 \x01(\tR\tpageToken\"\xb1\x03\n" +
 	"\x19ListSubscriptionsResponse\x12a\n" +
 	"\rsubscriptions\x18\x01 \x03(\v2;.troupe.messaging.v1.ListSubscriptionsResponse.SubscriptionR\rsubscriptions\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12+\n" +
-	"\x11unreachable_nodes\x18\x03 \x03(\tR\x10unreachableNodes\x1a\xc5\x01\n" +
+	"\x11unreachable_nodes\x18\x03 \x03(\tR\x10unreachableNodes\x12&\n" +
+	"\x0fnext_page_token\x18\x04 \x01(\tR\rnextPageToken\x1a\xc5\x01\n" +
 	"\fSubscription\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\tR\apattern\x12\x14\n" +

@@ -118,8 +118,11 @@ type TaskResult struct {
 	// At most 1 MiB.
 	Data []byte `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
 	// A gRPC status code and its message. A task that its worker fails is not retried.
-	Code          int32  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
-	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Code  int32  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// From a worker: what a submitter without the inspect permission gets in place of `error`. It is the text that the
+	// handler chose, without causes. If it is empty, such a submitter gets "internal error".
+	PublicError   *string `protobuf:"bytes,5,opt,name=public_error,json=publicError,proto3,oneof" json:"public_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -178,6 +181,13 @@ func (x *TaskResult) GetCode() int32 {
 func (x *TaskResult) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *TaskResult) GetPublicError() string {
+	if x != nil && x.PublicError != nil {
+		return *x.PublicError
 	}
 	return ""
 }
@@ -659,13 +669,15 @@ const file_troupe_messaging_v1_worker_pools_proto_rawDesc = "" +
 	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\x12\x1e\n" +
 	"\n" +
 	"tracestate\x18\x06 \x01(\tR\n" +
-	"tracestate\"`\n" +
+	"tracestate\"\x99\x01\n" +
 	"\n" +
 	"TaskResult\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04code\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"X\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12&\n" +
+	"\fpublic_error\x18\x05 \x01(\tH\x00R\vpublicError\x88\x01\x01B\x0f\n" +
+	"\r_public_error\"X\n" +
 	"\rSubmitRequest\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x123\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x1d.troupe.messaging.v1.PoolTaskR\x05tasks\"K\n" +
@@ -751,6 +763,7 @@ func file_troupe_messaging_v1_worker_pools_proto_init() {
 	if File_troupe_messaging_v1_worker_pools_proto != nil {
 		return
 	}
+	file_troupe_messaging_v1_worker_pools_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

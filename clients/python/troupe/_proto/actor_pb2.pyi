@@ -75,7 +75,7 @@ class Call(_message.Message):
     def __init__(self, actor: _Optional[str] = ..., node: _Optional[str] = ..., message: _Optional[str] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ..., request_id: _Optional[_Union[CallId, _Mapping]] = ..., idempotency_key: _Optional[str] = ..., retry: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ..., read_only: bool = ...) -> None: ...
 
 class CallError(_message.Message):
-    __slots__ = ["delivery", "reason"]
+    __slots__ = ["delivery", "public_message", "reason"]
     class Delivery(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     class Reason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
@@ -94,6 +94,7 @@ class CallError(_message.Message):
     MAYBE_DELIVERED: CallError.Delivery
     NOT_DELIVERED: CallError.Delivery
     OVERLOADED: CallError.Reason
+    PUBLIC_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REASON_UNSPECIFIED: CallError.Reason
     REQUEST_ID_IN_USE: CallError.Reason
@@ -104,8 +105,9 @@ class CallError(_message.Message):
     UNKNOWN_MESSAGE: CallError.Reason
     UPGRADE_NEEDED: CallError.Reason
     delivery: CallError.Delivery
+    public_message: str
     reason: CallError.Reason
-    def __init__(self, reason: _Optional[_Union[CallError.Reason, str]] = ..., delivery: _Optional[_Union[CallError.Delivery, str]] = ...) -> None: ...
+    def __init__(self, reason: _Optional[_Union[CallError.Reason, str]] = ..., delivery: _Optional[_Union[CallError.Delivery, str]] = ..., public_message: _Optional[str] = ...) -> None: ...
 
 class CallId(_message.Message):
     __slots__ = ["client", "first_unacked", "nonce", "sequence"]

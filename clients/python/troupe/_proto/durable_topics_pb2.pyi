@@ -181,7 +181,7 @@ class StoredMessage(_message.Message):
     def __init__(self, sequence: _Optional[int] = ..., time_ms: _Optional[int] = ..., subject: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class TopicInfo(_message.Message):
-    __slots__ = ["bytes", "consumers", "first", "incarnation", "index", "last", "last_feed_epoch", "max_age_ms", "max_bytes", "max_messages", "topic"]
+    __slots__ = ["bytes", "chose_default_number", "consumers", "first", "gaps", "incarnation", "index", "keeps_unread", "last", "last_feed_epoch", "max_age_ms", "max_bytes", "max_messages", "topic"]
     class Consumer(_message.Message):
         __slots__ = ["feed", "name", "next", "rewinds"]
         FEED_FIELD_NUMBER: _ClassVar[int]
@@ -206,6 +206,13 @@ class TopicInfo(_message.Message):
         method: str
         paused: str
         def __init__(self, actor_type: _Optional[str] = ..., method: _Optional[str] = ..., paused: _Optional[str] = ..., epoch: _Optional[int] = ..., busy: bool = ...) -> None: ...
+    class Gap(_message.Message):
+        __slots__ = ["first", "last"]
+        FIRST_FIELD_NUMBER: _ClassVar[int]
+        LAST_FIELD_NUMBER: _ClassVar[int]
+        first: int
+        last: int
+        def __init__(self, first: _Optional[int] = ..., last: _Optional[int] = ...) -> None: ...
     class Index(_message.Message):
         __slots__ = ["begin", "begin_row", "bytes", "due_ms", "end", "end_row", "newest", "newest_ms", "oldest", "popped_ms", "spent_row"]
         BEGIN_FIELD_NUMBER: _ClassVar[int]
@@ -232,10 +239,13 @@ class TopicInfo(_message.Message):
         spent_row: int
         def __init__(self, begin: _Optional[int] = ..., end: _Optional[int] = ..., bytes: _Optional[int] = ..., oldest: _Optional[bytes] = ..., begin_row: _Optional[int] = ..., end_row: _Optional[int] = ..., newest: _Optional[bytes] = ..., popped_ms: _Optional[int] = ..., newest_ms: _Optional[int] = ..., spent_row: _Optional[int] = ..., due_ms: _Optional[int] = ...) -> None: ...
     BYTES_FIELD_NUMBER: _ClassVar[int]
+    CHOSE_DEFAULT_NUMBER_FIELD_NUMBER: _ClassVar[int]
     CONSUMERS_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
+    GAPS_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
+    KEEPS_UNREAD_FIELD_NUMBER: _ClassVar[int]
     LAST_FEED_EPOCH_FIELD_NUMBER: _ClassVar[int]
     LAST_FIELD_NUMBER: _ClassVar[int]
     MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -243,17 +253,20 @@ class TopicInfo(_message.Message):
     MAX_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     bytes: int
+    chose_default_number: bool
     consumers: _containers.RepeatedCompositeFieldContainer[TopicInfo.Consumer]
     first: int
+    gaps: _containers.RepeatedCompositeFieldContainer[TopicInfo.Gap]
     incarnation: int
     index: TopicInfo.Index
+    keeps_unread: bool
     last: int
     last_feed_epoch: int
     max_age_ms: int
     max_bytes: int
     max_messages: int
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ..., incarnation: _Optional[int] = ..., last_feed_epoch: _Optional[int] = ..., index: _Optional[_Union[TopicInfo.Index, _Mapping]] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ..., gaps: _Optional[_Iterable[_Union[TopicInfo.Gap, _Mapping]]] = ..., keeps_unread: bool = ..., chose_default_number: bool = ..., incarnation: _Optional[int] = ..., last_feed_epoch: _Optional[int] = ..., index: _Optional[_Union[TopicInfo.Index, _Mapping]] = ...) -> None: ...
 
 class UpdateTopicRequest(_message.Message):
     __slots__ = ["max_age_ms", "max_bytes", "max_messages", "request_id", "topic"]

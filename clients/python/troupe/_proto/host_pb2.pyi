@@ -157,7 +157,7 @@ class InvocationResult(_message.Message):
         timeout_ms: int
         def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., reply_method: _Optional[str] = ..., context_json: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
     class Turn(_message.Message):
-        __slots__ = ["booking", "code", "deletes_actor", "deletes_state", "error", "invalid_result", "no_retry", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells", "undecodable"]
+        __slots__ = ["booking", "code", "deletes_actor", "deletes_state", "error", "invalid_result", "no_retry", "passivate", "public_error", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells", "undecodable"]
         BOOKING_FIELD_NUMBER: _ClassVar[int]
         CODE_FIELD_NUMBER: _ClassVar[int]
         DELETES_ACTOR_FIELD_NUMBER: _ClassVar[int]
@@ -166,6 +166,7 @@ class InvocationResult(_message.Message):
         INVALID_RESULT_FIELD_NUMBER: _ClassVar[int]
         NO_RETRY_FIELD_NUMBER: _ClassVar[int]
         PASSIVATE_FIELD_NUMBER: _ClassVar[int]
+        PUBLIC_ERROR_FIELD_NUMBER: _ClassVar[int]
         REMINDERS_FIELD_NUMBER: _ClassVar[int]
         REPLY_JSON_FIELD_NUMBER: _ClassVar[int]
         RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
@@ -181,6 +182,7 @@ class InvocationResult(_message.Message):
         invalid_result: bool
         no_retry: bool
         passivate: bool
+        public_error: str
         reminders: _containers.RepeatedCompositeFieldContainer[InvocationResult.Reminder]
         reply_json: str
         retry_after_ms: int
@@ -188,7 +190,7 @@ class InvocationResult(_message.Message):
         state_json: str
         tells: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
         undecodable: bool
-        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ..., no_retry: bool = ..., undecodable: bool = ..., deletes_actor: bool = ..., invalid_result: bool = ..., booking: _Optional[bytes] = ...) -> None: ...
+        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ..., no_retry: bool = ..., undecodable: bool = ..., deletes_actor: bool = ..., invalid_result: bool = ..., booking: _Optional[bytes] = ..., public_error: _Optional[str] = ...) -> None: ...
     ID_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     STATE_ERROR_FIELD_NUMBER: _ClassVar[int]

@@ -255,8 +255,9 @@ class KeyRange(_message.Message):
     def __init__(self, from_key: _Optional[bytes] = ..., to_key: _Optional[bytes] = ..., reverse: bool = ...) -> None: ...
 
 class KeyResult(_message.Message):
-    __slots__ = ["exists", "revision", "shard", "ttl_ms", "value", "value_left_out", "version"]
+    __slots__ = ["exists", "lease", "revision", "shard", "ttl_ms", "value", "value_left_out", "version"]
     EXISTS_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     SHARD_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
@@ -264,13 +265,14 @@ class KeyResult(_message.Message):
     VALUE_LEFT_OUT_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     exists: bool
+    lease: int
     revision: int
     shard: int
     ttl_ms: int
     value: bytes
     value_left_out: bool
     version: int
-    def __init__(self, exists: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., shard: _Optional[int] = ..., revision: _Optional[int] = ..., value_left_out: bool = ..., ttl_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, exists: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., shard: _Optional[int] = ..., revision: _Optional[int] = ..., value_left_out: bool = ..., ttl_ms: _Optional[int] = ..., lease: _Optional[int] = ...) -> None: ...
 
 class KeyState(_message.Message):
     __slots__ = ["exists", "revision", "shard", "value", "value_size", "version"]

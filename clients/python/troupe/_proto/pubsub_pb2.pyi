@@ -7,11 +7,13 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ListSubscriptionsRequest(_message.Message):
-    __slots__ = []
-    def __init__(self) -> None: ...
+    __slots__ = ["page_token"]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    page_token: str
+    def __init__(self, page_token: _Optional[str] = ...) -> None: ...
 
 class ListSubscriptionsResponse(_message.Message):
-    __slots__ = ["subscriptions", "total", "unreachable_nodes"]
+    __slots__ = ["next_page_token", "subscriptions", "total", "unreachable_nodes"]
     class Subscription(_message.Message):
         __slots__ = ["client", "delivered", "dropped", "group", "node", "pattern", "queued_bytes"]
         CLIENT_FIELD_NUMBER: _ClassVar[int]
@@ -29,13 +31,15 @@ class ListSubscriptionsResponse(_message.Message):
         pattern: str
         queued_bytes: int
         def __init__(self, node: _Optional[str] = ..., pattern: _Optional[str] = ..., group: _Optional[str] = ..., client: _Optional[str] = ..., delivered: _Optional[int] = ..., dropped: _Optional[int] = ..., queued_bytes: _Optional[int] = ...) -> None: ...
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SUBSCRIPTIONS_FIELD_NUMBER: _ClassVar[int]
     TOTAL_FIELD_NUMBER: _ClassVar[int]
     UNREACHABLE_NODES_FIELD_NUMBER: _ClassVar[int]
+    next_page_token: str
     subscriptions: _containers.RepeatedCompositeFieldContainer[ListSubscriptionsResponse.Subscription]
     total: int
     unreachable_nodes: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, subscriptions: _Optional[_Iterable[_Union[ListSubscriptionsResponse.Subscription, _Mapping]]] = ..., total: _Optional[int] = ..., unreachable_nodes: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, subscriptions: _Optional[_Iterable[_Union[ListSubscriptionsResponse.Subscription, _Mapping]]] = ..., total: _Optional[int] = ..., unreachable_nodes: _Optional[_Iterable[str]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class PublishAckedRequest(_message.Message):
     __slots__ = ["backoff_ms", "max_attempts", "message"]

@@ -1,6 +1,7 @@
 # mypy: ignore-errors
 from . import actor_pb2 as _actor_pb2
 from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
 from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
@@ -8,7 +9,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class ActorStatus(_message.Message):
-    __slots__ = ["actor", "attempt", "dead_letter_count", "dead_letters", "exists", "idle", "last_error", "queued", "running", "state", "version"]
+    __slots__ = ["actor", "attempt", "dead_letter_count", "dead_letters", "exists", "idle", "last_error", "queued", "redacted", "running", "state", "version"]
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
@@ -17,6 +18,7 @@ class ActorStatus(_message.Message):
     IDLE_FIELD_NUMBER: _ClassVar[int]
     LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
     QUEUED_FIELD_NUMBER: _ClassVar[int]
+    REDACTED_FIELD_NUMBER: _ClassVar[int]
     RUNNING_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -28,10 +30,11 @@ class ActorStatus(_message.Message):
     idle: bool
     last_error: str
     queued: int
+    redacted: bool
     running: bool
     state: StoredPayload
     version: int
-    def __init__(self, actor: _Optional[str] = ..., exists: bool = ..., version: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., idle: bool = ..., running: bool = ..., queued: _Optional[int] = ..., attempt: _Optional[int] = ..., last_error: _Optional[str] = ..., dead_letter_count: _Optional[int] = ..., dead_letters: _Optional[_Iterable[_Union[DeadLetterInfo, _Mapping]]] = ...) -> None: ...
+    def __init__(self, actor: _Optional[str] = ..., exists: bool = ..., version: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., idle: bool = ..., running: bool = ..., queued: _Optional[int] = ..., attempt: _Optional[int] = ..., last_error: _Optional[str] = ..., dead_letter_count: _Optional[int] = ..., dead_letters: _Optional[_Iterable[_Union[DeadLetterInfo, _Mapping]]] = ..., redacted: bool = ...) -> None: ...
 
 class DeadLetterInfo(_message.Message):
     __slots__ = ["actor", "error", "failed_ms", "message", "number", "reminder", "sender", "sent_ms"]
@@ -74,7 +77,7 @@ class DescribeActorRequest(_message.Message):
     def __init__(self, actor: _Optional[str] = ...) -> None: ...
 
 class DescribeActorResponse(_message.Message):
-    __slots__ = ["active", "actor", "dead_letters", "durable", "host", "host_error", "inbox", "journal", "open_requests", "outbox", "owner", "reminders", "shard", "state", "suspended", "version", "written_ms"]
+    __slots__ = ["active", "actor", "dead_letters", "durable", "host", "host_error", "inbox", "is_run", "journal", "open_requests", "outbox", "owner", "reminders", "shard", "state", "suspended", "version", "written_ms"]
     ACTIVE_FIELD_NUMBER: _ClassVar[int]
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
@@ -82,6 +85,7 @@ class DescribeActorResponse(_message.Message):
     HOST_ERROR_FIELD_NUMBER: _ClassVar[int]
     HOST_FIELD_NUMBER: _ClassVar[int]
     INBOX_FIELD_NUMBER: _ClassVar[int]
+    IS_RUN_FIELD_NUMBER: _ClassVar[int]
     JOURNAL_FIELD_NUMBER: _ClassVar[int]
     OPEN_REQUESTS_FIELD_NUMBER: _ClassVar[int]
     OUTBOX_FIELD_NUMBER: _ClassVar[int]
@@ -99,6 +103,7 @@ class DescribeActorResponse(_message.Message):
     host: str
     host_error: str
     inbox: QueueInfo
+    is_run: bool
     journal: JournalInfo
     open_requests: int
     outbox: QueueInfo
@@ -109,7 +114,7 @@ class DescribeActorResponse(_message.Message):
     suspended: str
     version: int
     written_ms: int
-    def __init__(self, actor: _Optional[str] = ..., durable: bool = ..., shard: _Optional[int] = ..., owner: _Optional[str] = ..., host: _Optional[str] = ..., active: bool = ..., host_error: _Optional[str] = ..., version: _Optional[int] = ..., written_ms: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., inbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., outbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., reminders: _Optional[_Iterable[_Union[ReminderInfo, _Mapping]]] = ..., journal: _Optional[_Union[JournalInfo, _Mapping]] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[str] = ..., open_requests: _Optional[int] = ...) -> None: ...
+    def __init__(self, actor: _Optional[str] = ..., durable: bool = ..., shard: _Optional[int] = ..., owner: _Optional[str] = ..., host: _Optional[str] = ..., active: bool = ..., host_error: _Optional[str] = ..., version: _Optional[int] = ..., written_ms: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., inbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., outbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., reminders: _Optional[_Iterable[_Union[ReminderInfo, _Mapping]]] = ..., journal: _Optional[_Union[JournalInfo, _Mapping]] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[str] = ..., open_requests: _Optional[int] = ..., is_run: bool = ...) -> None: ...
 
 class ForgetTypeRequest(_message.Message):
     __slots__ = ["type"]
@@ -132,6 +137,51 @@ class GetActorStatusRequest(_message.Message):
     after_version: int
     wait_ms: int
     def __init__(self, actor: _Optional[str] = ..., wait_ms: _Optional[int] = ..., after_version: _Optional[int] = ...) -> None: ...
+
+class GetRunRequest(_message.Message):
+    __slots__ = ["actor", "attempts", "wait_ms"]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    attempts: bool
+    wait_ms: int
+    def __init__(self, actor: _Optional[str] = ..., wait_ms: _Optional[int] = ..., attempts: bool = ...) -> None: ...
+
+class GetRunResponse(_message.Message):
+    __slots__ = ["dead_letter_error", "dead_letters", "function_attempt", "function_error", "no_worker", "run", "steps", "steps_error", "values_withheld"]
+    class Step(_message.Message):
+        __slots__ = ["actor", "attempt", "entry", "error", "no_worker"]
+        ACTOR_FIELD_NUMBER: _ClassVar[int]
+        ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+        ENTRY_FIELD_NUMBER: _ClassVar[int]
+        ERROR_FIELD_NUMBER: _ClassVar[int]
+        NO_WORKER_FIELD_NUMBER: _ClassVar[int]
+        actor: str
+        attempt: int
+        entry: int
+        error: str
+        no_worker: bool
+        def __init__(self, entry: _Optional[int] = ..., actor: _Optional[str] = ..., no_worker: bool = ..., attempt: _Optional[int] = ..., error: _Optional[str] = ...) -> None: ...
+    DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTER_ERROR_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_ERROR_FIELD_NUMBER: _ClassVar[int]
+    NO_WORKER_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    STEPS_ERROR_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    VALUES_WITHHELD_FIELD_NUMBER: _ClassVar[int]
+    dead_letter_error: str
+    dead_letters: int
+    function_attempt: int
+    function_error: str
+    no_worker: bool
+    run: Run
+    steps: _containers.RepeatedCompositeFieldContainer[GetRunResponse.Step]
+    steps_error: str
+    values_withheld: bool
+    def __init__(self, run: _Optional[_Union[Run, _Mapping]] = ..., values_withheld: bool = ..., function_error: _Optional[str] = ..., function_attempt: _Optional[int] = ..., dead_letters: _Optional[int] = ..., dead_letter_error: _Optional[str] = ..., no_worker: bool = ..., steps: _Optional[_Iterable[_Union[GetRunResponse.Step, _Mapping]]] = ..., steps_error: _Optional[str] = ...) -> None: ...
 
 class JournalInfo(_message.Message):
     __slots__ = ["first", "last", "snapshot"]
@@ -165,6 +215,28 @@ class ListDeadLettersResponse(_message.Message):
     next: int
     next_page_token: str
     def __init__(self, dead_letters: _Optional[_Iterable[_Union[DeadLetterInfo, _Mapping]]] = ..., next: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class ListRunsRequest(_message.Message):
+    __slots__ = ["page_size", "page_token", "statuses", "type"]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    STATUSES_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    page_size: int
+    page_token: str
+    statuses: _containers.RepeatedScalarFieldContainer[Run.Status]
+    type: str
+    def __init__(self, type: _Optional[str] = ..., statuses: _Optional[_Iterable[_Union[Run.Status, str]]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListRunsResponse(_message.Message):
+    __slots__ = ["next_page_token", "runs", "unreadable"]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    RUNS_FIELD_NUMBER: _ClassVar[int]
+    UNREADABLE_FIELD_NUMBER: _ClassVar[int]
+    next_page_token: str
+    runs: _containers.RepeatedCompositeFieldContainer[Run]
+    unreadable: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, runs: _Optional[_Iterable[_Union[Run, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., unreadable: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListTypesRequest(_message.Message):
     __slots__ = []
@@ -320,6 +392,80 @@ class ReplayDeadLettersResponse(_message.Message):
     next_page_token: str
     skipped: int
     def __init__(self, count: _Optional[int] = ..., next_page_token: _Optional[str] = ..., skipped: _Optional[int] = ...) -> None: ...
+
+class Run(_message.Message):
+    __slots__ = ["actor", "cancel_requested", "ended_ms", "entries", "epoch", "error", "input_json", "result_json", "started_ms", "status", "unread_signals"]
+    class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = []
+    class Entry(_message.Message):
+        __slots__ = ["done_ms", "error", "kind", "name", "result_json", "timed_out", "unsent", "until_ms"]
+        class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+            __slots__ = []
+        CALL: Run.Entry.Kind
+        CHANGED: Run.Entry.Kind
+        DONE_MS_FIELD_NUMBER: _ClassVar[int]
+        ERROR_FIELD_NUMBER: _ClassVar[int]
+        KIND_FIELD_NUMBER: _ClassVar[int]
+        KIND_UNSPECIFIED: Run.Entry.Kind
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        RESULT_JSON_FIELD_NUMBER: _ClassVar[int]
+        SIGNAL: Run.Entry.Kind
+        SLEEP: Run.Entry.Kind
+        TIMED_OUT_FIELD_NUMBER: _ClassVar[int]
+        UNSENT_FIELD_NUMBER: _ClassVar[int]
+        UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+        done_ms: int
+        error: Run.Error
+        kind: Run.Entry.Kind
+        name: str
+        result_json: str
+        timed_out: bool
+        unsent: bool
+        until_ms: int
+        def __init__(self, kind: _Optional[_Union[Run.Entry.Kind, str]] = ..., name: _Optional[str] = ..., until_ms: _Optional[int] = ..., done_ms: _Optional[int] = ..., unsent: bool = ..., timed_out: bool = ..., result_json: _Optional[str] = ..., error: _Optional[_Union[Run.Error, _Mapping]] = ...) -> None: ...
+    class Error(_message.Message):
+        __slots__ = ["code", "message"]
+        CODE_FIELD_NUMBER: _ClassVar[int]
+        MESSAGE_FIELD_NUMBER: _ClassVar[int]
+        code: int
+        message: str
+        def __init__(self, code: _Optional[int] = ..., message: _Optional[str] = ...) -> None: ...
+    class Signal(_message.Message):
+        __slots__ = ["name", "value_json"]
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        VALUE_JSON_FIELD_NUMBER: _ClassVar[int]
+        name: str
+        value_json: str
+        def __init__(self, name: _Optional[str] = ..., value_json: _Optional[str] = ...) -> None: ...
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    CANCELLED: Run.Status
+    CANCEL_REQUESTED_FIELD_NUMBER: _ClassVar[int]
+    COMPLETED: Run.Status
+    ENDED_MS_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    FAILED: Run.Status
+    INPUT_JSON_FIELD_NUMBER: _ClassVar[int]
+    PENDING: Run.Status
+    RESULT_JSON_FIELD_NUMBER: _ClassVar[int]
+    RUNNING: Run.Status
+    STARTED_MS_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    STATUS_UNSPECIFIED: Run.Status
+    UNREAD_SIGNALS_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    cancel_requested: bool
+    ended_ms: int
+    entries: _containers.RepeatedCompositeFieldContainer[Run.Entry]
+    epoch: int
+    error: Run.Error
+    input_json: str
+    result_json: str
+    started_ms: int
+    status: Run.Status
+    unread_signals: _containers.RepeatedCompositeFieldContainer[Run.Signal]
+    def __init__(self, actor: _Optional[str] = ..., status: _Optional[_Union[Run.Status, str]] = ..., started_ms: _Optional[int] = ..., ended_ms: _Optional[int] = ..., epoch: _Optional[int] = ..., input_json: _Optional[str] = ..., result_json: _Optional[str] = ..., error: _Optional[_Union[Run.Error, _Mapping]] = ..., entries: _Optional[_Iterable[_Union[Run.Entry, _Mapping]]] = ..., unread_signals: _Optional[_Iterable[_Union[Run.Signal, _Mapping]]] = ..., cancel_requested: bool = ...) -> None: ...
 
 class StoredPayload(_message.Message):
     __slots__ = ["json", "protobuf", "schema_version", "size_bytes", "type"]

@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n&troupe/messaging/v1/worker_pools.proto\x12\x13troupe.messaging.v1\"m\n\x08PoolTask\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x12\n\n\x02id\x18\x02 \x01(\t\x12\r\n\x05token\x18\x03 \x01(\x04\x12\x0f\n\x07\x61ttempt\x18\x04 \x01(\r\x12\x13\n\x0btraceparent\x18\x05 \x01(\t\x12\x12\n\ntracestate\x18\x06 \x01(\t\"F\n\nTaskResult\x12\r\n\x05token\x18\x01 \x01(\x04\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\x12\x0c\n\x04\x63ode\x18\x03 \x01(\x05\x12\r\n\x05\x65rror\x18\x04 \x01(\t\"K\n\rSubmitRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12,\n\x05tasks\x18\x02 \x03(\x0b\x32\x1d.troupe.messaging.v1.PoolTask\"B\n\x0eSubmitResponse\x12\x30\n\x07results\x18\x01 \x03(\x0b\x32\x1f.troupe.messaging.v1.TaskResult\"\xcb\x01\n\x0bWorkRequest\x12\x33\n\x04open\x18\x01 \x01(\x0b\x32%.troupe.messaging.v1.WorkRequest.Open\x12\x30\n\x07results\x18\x02 \x03(\x0b\x32\x1f.troupe.messaging.v1.TaskResult\x12\r\n\x05\x64rain\x18\x03 \x01(\x08\x1a\x46\n\x04Open\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x0c\n\x04size\x18\x02 \x01(\r\x12\x12\n\nbatch_size\x18\x03 \x01(\r\x12\x0e\n\x06\x63lient\x18\x04 \x01(\t\"L\n\x0cWorkResponse\x12\x0e\n\x06opened\x18\x01 \x01(\x08\x12,\n\x05tasks\x18\x02 \x03(\x0b\x32\x1d.troupe.messaging.v1.PoolTask\"\x18\n\x16ListWorkerPoolsRequest\"\xf4\x01\n\x17ListWorkerPoolsResponse\x12@\n\x05pools\x18\x01 \x03(\x0b\x32\x31.troupe.messaging.v1.ListWorkerPoolsResponse.Pool\x12\x19\n\x11unreachable_nodes\x18\x02 \x03(\t\x1a|\n\x04Pool\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x0f\n\x07workers\x18\x02 \x01(\r\x12\x0c\n\x04size\x18\x03 \x01(\x04\x12\x0f\n\x07running\x18\x04 \x01(\x04\x12\x0e\n\x06queued\x18\x05 \x01(\x04\x12\x11\n\tcompleted\x18\x06 \x01(\x04\x12\x13\n\x0bredelivered\x18\x07 \x01(\x04\x32\xa5\x02\n\x11WorkerPoolService\x12Q\n\x06Submit\x12\".troupe.messaging.v1.SubmitRequest\x1a#.troupe.messaging.v1.SubmitResponse\x12O\n\x04Work\x12 .troupe.messaging.v1.WorkRequest\x1a!.troupe.messaging.v1.WorkResponse(\x01\x30\x01\x12l\n\x0fListWorkerPools\x12+.troupe.messaging.v1.ListWorkerPoolsRequest\x1a,.troupe.messaging.v1.ListWorkerPoolsResponseB!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n&troupe/messaging/v1/worker_pools.proto\x12\x13troupe.messaging.v1\"m\n\x08PoolTask\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x12\n\n\x02id\x18\x02 \x01(\t\x12\r\n\x05token\x18\x03 \x01(\x04\x12\x0f\n\x07\x61ttempt\x18\x04 \x01(\r\x12\x13\n\x0btraceparent\x18\x05 \x01(\t\x12\x12\n\ntracestate\x18\x06 \x01(\t\"r\n\nTaskResult\x12\r\n\x05token\x18\x01 \x01(\x04\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\x12\x0c\n\x04\x63ode\x18\x03 \x01(\x05\x12\r\n\x05\x65rror\x18\x04 \x01(\t\x12\x19\n\x0cpublic_error\x18\x05 \x01(\tH\x00\x88\x01\x01\x42\x0f\n\r_public_error\"K\n\rSubmitRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12,\n\x05tasks\x18\x02 \x03(\x0b\x32\x1d.troupe.messaging.v1.PoolTask\"B\n\x0eSubmitResponse\x12\x30\n\x07results\x18\x01 \x03(\x0b\x32\x1f.troupe.messaging.v1.TaskResult\"\xcb\x01\n\x0bWorkRequest\x12\x33\n\x04open\x18\x01 \x01(\x0b\x32%.troupe.messaging.v1.WorkRequest.Open\x12\x30\n\x07results\x18\x02 \x03(\x0b\x32\x1f.troupe.messaging.v1.TaskResult\x12\r\n\x05\x64rain\x18\x03 \x01(\x08\x1a\x46\n\x04Open\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x0c\n\x04size\x18\x02 \x01(\r\x12\x12\n\nbatch_size\x18\x03 \x01(\r\x12\x0e\n\x06\x63lient\x18\x04 \x01(\t\"L\n\x0cWorkResponse\x12\x0e\n\x06opened\x18\x01 \x01(\x08\x12,\n\x05tasks\x18\x02 \x03(\x0b\x32\x1d.troupe.messaging.v1.PoolTask\"\x18\n\x16ListWorkerPoolsRequest\"\xf4\x01\n\x17ListWorkerPoolsResponse\x12@\n\x05pools\x18\x01 \x03(\x0b\x32\x31.troupe.messaging.v1.ListWorkerPoolsResponse.Pool\x12\x19\n\x11unreachable_nodes\x18\x02 \x03(\t\x1a|\n\x04Pool\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x0f\n\x07workers\x18\x02 \x01(\r\x12\x0c\n\x04size\x18\x03 \x01(\x04\x12\x0f\n\x07running\x18\x04 \x01(\x04\x12\x0e\n\x06queued\x18\x05 \x01(\x04\x12\x11\n\tcompleted\x18\x06 \x01(\x04\x12\x13\n\x0bredelivered\x18\x07 \x01(\x04\x32\xa5\x02\n\x11WorkerPoolService\x12Q\n\x06Submit\x12\".troupe.messaging.v1.SubmitRequest\x1a#.troupe.messaging.v1.SubmitResponse\x12O\n\x04Work\x12 .troupe.messaging.v1.WorkRequest\x1a!.troupe.messaging.v1.WorkResponse(\x01\x30\x01\x12l\n\x0fListWorkerPools\x12+.troupe.messaging.v1.ListWorkerPoolsRequest\x1a,.troupe.messaging.v1.ListWorkerPoolsResponseB!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'troupe._proto.worker_pools_pb2', globals())
@@ -25,23 +25,23 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _POOLTASK._serialized_start=63
   _POOLTASK._serialized_end=172
   _TASKRESULT._serialized_start=174
-  _TASKRESULT._serialized_end=244
-  _SUBMITREQUEST._serialized_start=246
-  _SUBMITREQUEST._serialized_end=321
-  _SUBMITRESPONSE._serialized_start=323
-  _SUBMITRESPONSE._serialized_end=389
-  _WORKREQUEST._serialized_start=392
-  _WORKREQUEST._serialized_end=595
-  _WORKREQUEST_OPEN._serialized_start=525
-  _WORKREQUEST_OPEN._serialized_end=595
-  _WORKRESPONSE._serialized_start=597
-  _WORKRESPONSE._serialized_end=673
-  _LISTWORKERPOOLSREQUEST._serialized_start=675
-  _LISTWORKERPOOLSREQUEST._serialized_end=699
-  _LISTWORKERPOOLSRESPONSE._serialized_start=702
-  _LISTWORKERPOOLSRESPONSE._serialized_end=946
-  _LISTWORKERPOOLSRESPONSE_POOL._serialized_start=822
-  _LISTWORKERPOOLSRESPONSE_POOL._serialized_end=946
-  _WORKERPOOLSERVICE._serialized_start=949
-  _WORKERPOOLSERVICE._serialized_end=1242
+  _TASKRESULT._serialized_end=288
+  _SUBMITREQUEST._serialized_start=290
+  _SUBMITREQUEST._serialized_end=365
+  _SUBMITRESPONSE._serialized_start=367
+  _SUBMITRESPONSE._serialized_end=433
+  _WORKREQUEST._serialized_start=436
+  _WORKREQUEST._serialized_end=639
+  _WORKREQUEST_OPEN._serialized_start=569
+  _WORKREQUEST_OPEN._serialized_end=639
+  _WORKRESPONSE._serialized_start=641
+  _WORKRESPONSE._serialized_end=717
+  _LISTWORKERPOOLSREQUEST._serialized_start=719
+  _LISTWORKERPOOLSREQUEST._serialized_end=743
+  _LISTWORKERPOOLSRESPONSE._serialized_start=746
+  _LISTWORKERPOOLSRESPONSE._serialized_end=990
+  _LISTWORKERPOOLSRESPONSE_POOL._serialized_start=866
+  _LISTWORKERPOOLSRESPONSE_POOL._serialized_end=990
+  _WORKERPOOLSERVICE._serialized_start=993
+  _WORKERPOOLSERVICE._serialized_end=1286
 # @@protoc_insertion_point(module_scope)

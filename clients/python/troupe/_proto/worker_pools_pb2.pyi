@@ -66,16 +66,18 @@ class SubmitResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[TaskResult, _Mapping]]] = ...) -> None: ...
 
 class TaskResult(_message.Message):
-    __slots__ = ["code", "data", "error", "token"]
+    __slots__ = ["code", "data", "error", "public_error", "token"]
     CODE_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    PUBLIC_ERROR_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     code: int
     data: bytes
     error: str
+    public_error: str
     token: int
-    def __init__(self, token: _Optional[int] = ..., data: _Optional[bytes] = ..., code: _Optional[int] = ..., error: _Optional[str] = ...) -> None: ...
+    def __init__(self, token: _Optional[int] = ..., data: _Optional[bytes] = ..., code: _Optional[int] = ..., error: _Optional[str] = ..., public_error: _Optional[str] = ...) -> None: ...
 
 class WorkRequest(_message.Message):
     __slots__ = ["drain", "open", "results"]

@@ -70,13 +70,20 @@ type ActorStatus struct {
 	DeadLetterCount int
 	// DeadLetters has the oldest ones, at most 10.
 	DeadLetters []DeadLetter
+	// Redacted means that the caller lacks the inspect permission, so it gets neither State nor DeadLetters, nor the
+	// error's text.
+	Redacted bool
 
 	// A state is stored, but the node could not give it as JSON.
 	opaque bool
 }
 
-// Decode leaves target as it is if there is no state. It fails for the protobuf state of a type that no node hosts.
+// Decode leaves target as it is if there is no state. It fails for the protobuf state of a type that no node hosts,
+// and for a status that is Redacted.
 func (s ActorStatus) Decode(target any) error {
+	if s.Redacted {
+		return Errorf(codes.PermissionDenied, "reading the state needs the permission --inspect")
+	}
 	if s.opaque {
 		return Errorf(codes.FailedPrecondition, "the state is protobuf, and no running node could convert it to JSON")
 	}
@@ -144,7 +151,7 @@ func (a ActorRef) status(ctx context.Context, wait time.Duration, afterVersion *
 		Exists: wire.Exists, Version: wire.Version, State: jsonOf(wire.State), SchemaVersion: wire.State.GetSchemaVersion(),
 		Idle: wire.Idle, Running: wire.Running, Queued: int(wire.Queued), Attempt: int(wire.Attempt),
 		LastError: wire.LastError, DeadLetterCount: int(wire.DeadLetterCount), DeadLetters: deadLettersOf(wire.DeadLetters),
-		opaque: wire.State != nil && wire.State.Json == "",
+		Redacted: wire.Redacted, opaque: wire.State != nil && wire.State.Json == "",
 	}, nil
 }
 

@@ -66,6 +66,10 @@ type Error struct {
 	fromHandler bool
 	// A node has refused the request ID. requestID.checkRefusal handles that, so no caller gets such an error.
 	idInUse bool
+	// Message has details that no handler has chosen for its callers. If a handler returns the error, callers without
+	// the inspect permission get publicMessage, or "internal error" if that is empty.
+	hasDetails    bool
+	publicMessage string
 }
 
 // KeyState describes a key. Value is empty if it has more than 1,024 bytes.
@@ -85,6 +89,7 @@ const (
 )
 
 // Errorf makes an error with which a handler chooses the code that its caller gets. Other errors become codes.Unknown.
+// A caller without the inspect permission gets only this message, and not the text of an error that wraps it.
 func Errorf(code codes.Code, format string, args ...any) error {
 	return newError(code, format, args...)
 }
@@ -182,6 +187,9 @@ func classify(err error) *Error {
 	if call.GetDelivery() != actorv1.CallError_DELIVERY_UNSPECIFIED {
 		e.applyCallError(call)
 	}
+	// A node's own errors may name keys or quote values.
+	e.publicMessage = call.GetPublicMessage()
+	e.hasDetails = e.publicMessage != "" || call.GetReason() != actorv1.CallError_APPLICATION
 	return e
 }
 

@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,8 @@ type DoNotRetryError struct{ Cause error }
 
 // DoNotRetry makes an error with which an actor's handler turns a queued message into a dead letter at once, whatever
 // the retry policy says. The sender of a request and the caller of an ask get the cause instead, with
-// codes.FailedPrecondition unless it has a code. DoNotRetry(nil) is nil.
+// codes.FailedPrecondition unless it has a code. A caller without the inspect permission gets only a text from Errorf.
+// DoNotRetry(nil) is nil.
 func DoNotRetry(cause error) error {
 	if cause == nil {
 		return nil
@@ -70,6 +72,7 @@ func invalidResult(err error) error {
 type handlerFailure struct {
 	code          int32
 	message       string
+	publicMessage string
 	retryAfterMs  uint32
 	noRetry       bool
 	undecodable   bool
@@ -110,17 +113,42 @@ func failureOf(err error) *handlerFailure {
 		}
 	}
 	failure.message = shorten(failure.message, maxMessageBytes)
+	failure.publicMessage = shorten(publicMessageOf(err), maxMessageBytes)
 	return failure
 }
 
-// codeSite names application code in the log: an actor or a pool, and for an actor the method or hook.
-type codeSite struct{ name, method string }
+// publicMessageOf gives what a caller without the inspect permission may see. It is empty if the handler chose no text.
+func publicMessageOf(err error) string {
+	if _, undecodable := err.(undecodableError); undecodable {
+		return err.Error() // It is about the caller's own argument.
+	}
+	if throttled := (*throttledError)(nil); errors.As(err, &throttled) {
+		return throttled.Error()
+	}
+	if e := (*Error)(nil); errors.As(err, &e) {
+		if e.hasDetails {
+			return e.publicMessage
+		}
+		return cmp.Or(e.Message, e.Code.String())
+	}
+	if later := (*RetryLaterError)(nil); errors.As(err, &later) {
+		return RetryLater(later.Delay, nil).Error()
+	}
+	return ""
+}
+
+// codeSite names application code in the log: an actor or a pool, and for an actor the method or hook. A turn's
+// message ID lets an operator find the error of which a caller has learned only that ID.
+type codeSite struct{ name, method, messageID string }
 
 func (s codeSite) logger(base *slog.Logger) *slog.Logger {
 	if s.method == "" {
 		return base.With("in", s.name)
 	}
-	return base.With("in", s.name, "method", s.method)
+	if s.messageID == "" {
+		return base.With("in", s.name, "method", s.method)
+	}
+	return base.With("message_id", s.messageID, "in", s.name, "method", s.method)
 }
 
 // protect runs the application's code, and calls report however that ends, with nil for success. After runtime.Goexit,
@@ -135,7 +163,7 @@ func protect(ctx context.Context, logger *slog.Logger, site codeSite, run func()
 				what = fmt.Sprintf("the handler panicked: %v", value)
 			}
 			site.logger(logger).Error("troupe: "+what, "stack", string(debug.Stack()))
-			failure = failureOf(Errorf(codes.Internal, "%s", what))
+			failure = failureOf(&Error{Code: codes.Internal, Message: what, hasDetails: true})
 		}
 		report(failure)
 	}()
@@ -158,5 +186,5 @@ func handlerBug(err error) error {
 	if err == nil {
 		return nil
 	}
-	return Errorf(codes.Internal, "%s", classify(err).Message)
+	return &Error{Code: codes.Internal, Message: classify(err).Message, hasDetails: true}
 }

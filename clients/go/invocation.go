@@ -105,14 +105,14 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 			r.bytes < resultBudgetBytes && time.Since(r.started) < resultBudgetTime
 		r.unsent, r.over = append(r.unsent, result), !proceed
 	}()
-	protect(ctx, r.logger, codeSite{r.invocation.Actor, message.Method}, func() (err error) {
+	protect(ctx, r.logger, codeSite{r.invocation.Actor, message.Method, message.MessageId}, func() (err error) {
 		result, err = target.runTurn(context.WithValue(ctx, turnScopeKey{}, scope), r.invocation, message)
 		return err
 	}, func(f *handlerFailure) {
 		if f != nil {
 			result = &turnResult{
 				Code: f.code, Error: f.message, RetryAfterMs: f.retryAfterMs, NoRetry: f.noRetry, Undecodable: f.undecodable,
-				InvalidResult: f.invalidResult, Booking: []byte(f.booking),
+				InvalidResult: f.invalidResult, Booking: []byte(f.booking), PublicError: &f.publicMessage,
 			}
 			if f.unusableState && index == 0 {
 				r.stateError = f.message

@@ -40,7 +40,7 @@ func (p *passivator) start(actor string, hook func(context.Context) error) {
 	go func() {
 		defer p.forget(actor, ctx)
 		defer cancel()
-		site := codeSite{actor, "OnPassivate"}
+		site := codeSite{name: actor, method: "OnPassivate"}
 		select {
 		case p.slots <- struct{}{}:
 			defer func() { <-p.slots }()

@@ -45,7 +45,7 @@ func (s *turnScope) logger() *slog.Logger {
 	if s == nil {
 		return slog.Default()
 	}
-	return codeSite{s.run.invocation.Actor, s.message.Method}.logger(s.run.logger)
+	return codeSite{name: s.run.invocation.Actor, method: s.message.Method}.logger(s.run.logger)
 }
 
 // requireWorker refuses a Turn that the program has made itself.

@@ -48,7 +48,8 @@ func (c *Client) Submit(ctx context.Context, pool string, tasks ...[]byte) ([]Ta
 	for i, result := range response.Results {
 		results[i].Data = result.Data
 		if result.Code != 0 {
-			results[i].Err = &Error{Code: codes.Code(result.Code), Message: result.Error, fromHandler: true}
+			results[i].Err = &Error{Code: codes.Code(result.Code), Message: result.Error, fromHandler: true,
+				hasDetails: result.PublicError != nil, publicMessage: result.GetPublicError()}
 		}
 	}
 	return results, nil
@@ -114,7 +115,7 @@ func (c *Client) runTask(ctx context.Context, pool string, handler TaskHandler, 
 	}, func(f *handlerFailure) {
 		result := &messagingv1.TaskResult{Token: task.Token, Data: data}
 		if f != nil {
-			result = &messagingv1.TaskResult{Token: task.Token, Code: f.code, Error: f.message}
+			result = &messagingv1.TaskResult{Token: task.Token, Code: f.code, Error: f.message, PublicError: &f.publicMessage}
 		}
 		send(&messagingv1.WorkRequest{Results: []*messagingv1.TaskResult{result}})
 	})

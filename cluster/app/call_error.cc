@@ -11,7 +11,6 @@ namespace {
 // The text travels twice in gRPC trailers, once percent-encoded, and clients limit those to 8 KiB.
 constexpr size_t kMaxCallErrorBytes = 1000;
 constexpr size_t kMaxExcerptBytes = 100;
-constexpr char kInternalError[] = "internal error";
 
 bool IsCodeOfUncaughtError(absl::StatusCode code) {
   return code == absl::StatusCode::kInternal || code == absl::StatusCode::kUnknown;

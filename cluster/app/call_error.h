@@ -27,6 +27,8 @@ absl::Status ApplicationFailure(const absl::Status& error);
 absl::Status TurnFailure(const absl::Status& error, std::optional<absl::string_view> chosen,
                          absl::string_view message_id);
 
+// Stands for the text of an error that its handler has not chosen.
+inline constexpr char kInternalError[] = "internal error";
 // All SDKs join an error's text and that of its cause with these words.
 inline constexpr char kCausedBy[] = ", caused by ";
 // What any caller may see of a handler's error of which only the code and the whole text are known. That is the text

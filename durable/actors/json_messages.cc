@@ -37,14 +37,14 @@ std::string JsonStringOf(const std::string& text) {
 }
 
 // An outcome has only one text, and a workflow makes it the error of its run, which callers read. So PublicErrorText
-// must find no details in it, as it would in a group of errors or in a wrapped one.
+// must find just the text that the handler chose, which a group of errors or a wrapped error does not begin with.
 std::string TextForRequester(const absl::Status& error) {
   std::string text = CauseOf(error);
   const CallError details = ErrorOfCall(error);
-  const bool is_separable =
-      !details.has_public_message() ||
-      PublicErrorText(error.code(), text) == PublicErrorText(error.code(), details.public_message());
-  return is_separable ? text : absl::StrCat(details.public_message(), kCausedBy, text);
+  const std::string& chosen = details.public_message();
+  if (chosen.empty() || chosen.starts_with(kInternalError)) return text;
+  const bool is_separable = PublicErrorText(error.code(), text) == PublicErrorText(error.code(), chosen);
+  return is_separable ? text : absl::StrCat(chosen, kCausedBy, text);
 }
 
 std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out) {

@@ -44,8 +44,6 @@ StoredPassword StoredPasswordOf(const internal::v1::PasswordVerifier& row);
 auth::v1::Permissions PermissionsInRow(const internal::v1::RoleRow& role);
 void StorePermissions(const auth::v1::Permissions& permissions, internal::v1::RoleRow& role);
 
-// From this cluster version on, `call` no longer includes `inspect`, and a grant may cover a single name.
-inline constexpr uint32_t kExactGrantsVersion = 16;
 // From this one on, the token of an etcd password can be revoked while the password stays (password_token.h).
 inline constexpr uint32_t kPasswordTokenRevocationVersion = 16;
 

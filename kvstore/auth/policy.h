@@ -4,6 +4,7 @@
 #ifndef TROUPE_KVSTORE_AUTH_POLICY_H_
 #define TROUPE_KVSTORE_AUTH_POLICY_H_
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -22,6 +23,9 @@ namespace troupe {
 inline constexpr char kAdminUser[] = "admin";
 // The role of etcd's API that allows a whole keyspace and the management of its users. It need not be stored.
 inline constexpr char kEtcdRootRole[] = "root";
+
+// From this cluster version on, `call` no longer includes `inspect`, and a grant may cover a single name.
+inline constexpr uint32_t kExactGrantsVersion = 16;
 
 // Whether a grant covers one name and what is below it, as "account:42" does. Any other grant is a plain prefix.
 bool IsGrantOfName(std::string_view grant);

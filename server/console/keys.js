@@ -4,6 +4,7 @@ import {escaped, fromBase64, inUrl, unescaped} from './bytes.js';
 import {ask, button, counted, h, href, link, quiet, show, span, statusLine, tell} from './dom.js';
 import {keyEditor} from './key_editor.js';
 import {liveSwitch} from './live_switch.js';
+import {isGrantOfName} from './session.js';
 
 const REFRESH = 400;
 const DELIMITERS = [['/:', '/ and :'], ['/', '/'], [':', ':'], ['', 'none']];
@@ -38,9 +39,15 @@ function countOf({prefix, items, more}) {
     .filter(Boolean).join(' and ') + (more ? ' shown, more available' : '');
 }
 
+// The grant of a name, such as "app", does not allow listing "app", which would include "apple".
+function folderOfGrant(base64) {
+  const text = escaped(fromBase64(base64));
+  return isGrantOfName(atob(base64)) ? `${text}/` : text.replace(/\*$/, '');
+}
+
 export function keys(place, {permissions}) {
   // A user who may not list all keys starts at a prefix that is granted.
-  const granted = permissions.admin || permissions.read.includes('') ? [] : permissions.read.map((each) => escaped(fromBase64(each)));
+  const granted = permissions.admin || permissions.read.includes(btoa('*')) ? [] : permissions.read.map(folderOfGrant);
   const prefix = h('input', {id: 'prefix', name: 'prefix', autocomplete: 'off', spellcheck: 'false'});
   const delimiters = h('select', {id: 'delimiters'}, DELIMITERS.map(([value, text]) => h('option', {value}, text)));
   const says = statusLine('listed');

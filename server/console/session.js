@@ -4,8 +4,12 @@ import {ask} from './dom.js';
 const CHECK_INTERVAL = 2000;
 
 export const canMonitor = ({permissions}) => permissions.monitor || permissions.admin;
+// Whether a grant covers one name and what is below it. Any other grant is a plain prefix.
+export const isGrantOfName = (grant) => /[A-Za-z0-9\u0080-\uffff]$/.test(grant);
+const covers = (grant, name) => (isGrantOfName(grant) ? name === grant || name.startsWith(`${grant}/`) || name.startsWith(`${grant}:`) :
+  name.startsWith(grant.replace(/\*$/, '')));
 // `name` is an actor, or 'TYPE:' for all of a type.
-export const canManage = ({permissions}, name) => permissions.admin || (permissions.manage ?? []).some((each) => name.startsWith(each));
+export const canManage = ({permissions}, name) => permissions.admin || (permissions.manage ?? []).some((each) => covers(each, name));
 
 const pause = () => new Promise((resolve) => setTimeout(resolve, CHECK_INTERVAL));
 

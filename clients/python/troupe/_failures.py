@@ -42,6 +42,16 @@ def deciding_error(error: Exception) -> Exception:
     return error
 
 
+def chosen_text_of(error: Exception) -> str:
+    """The message of the error that chooses the code, without its causes and the rest of its group."""
+    deciding = deciding_error(error)
+    if not isinstance(deciding, TroupeError):
+        return ""
+    if deciding._public_message is not None:
+        return deciding._public_message
+    return _message_of(deciding) or deciding.code.name
+
+
 def text_of(error: BaseException) -> str:
     """The exception's message, followed by its members and causes."""
     return _text_of(error, set())

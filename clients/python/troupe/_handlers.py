@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from ._encoding import BadValueError
-from ._failures import as_exception, deciding_error, members_of, text_of
+from ._failures import as_exception, chosen_text_of, deciding_error, members_of, text_of
 from ._places import Occupant, Places
 from ._streams import log
 from .errors import Code, RetryLaterError, TroupeError
@@ -170,7 +170,16 @@ def describe(error: Exception, what: str = "a handler", *, expected: bool = True
     # The limit must not cut off the member that explains the code.
     if len(text) > _MAX_ERROR_CHARACTERS and deciding is not error:
         text = f"{text_of(deciding)}, in {text}"
-    return code, text[:_MAX_ERROR_CHARACTERS].encode(errors="backslashreplace").decode()
+    return code, _sendable(text)
+
+
+def public_text(error: Exception) -> str:
+    """What a caller without the inspect permission may see of a handler's error. Empty if the error is uncaught."""
+    return _sendable(chosen_text_of(error))
+
+
+def _sendable(text: str) -> str:
+    return text[:_MAX_ERROR_CHARACTERS].encode(errors="backslashreplace").decode()
 
 
 def process_name() -> str:

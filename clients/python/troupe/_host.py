@@ -17,7 +17,7 @@ from ._connection import Connection, Rpc
 from ._context import Context, InvalidEffectError
 from ._encoding import BadValueError, Duration, to_count, to_millis
 from ._failures import deciding_error
-from ._handlers import Handlers, Job, describe, process_name
+from ._handlers import Handlers, Job, describe, process_name, public_text
 from ._instances import Instance, Passivations, run_hook
 from ._messages import from_message, to_message, with_text_types
 from ._places import current_occupant
@@ -193,11 +193,13 @@ class _Invocation:
             self._asks.end()
 
     def _failure(self, turn: pb.Invocation.Turn, error: Exception, *, invalid_result: bool) -> pb.InvocationResult.Turn:
-        code, text = describe(error, f"the method {turn.method!r} of {self._wire.actor!r}")
+        what = f"in message {turn.message_id}, the method {turn.method!r} of {self._wire.actor!r}"
+        code, text = describe(error, what)
         deciding = deciding_error(error)
         return pb.InvocationResult.Turn(
             code=code,
             error=text,
+            public_error=public_text(error),
             retry_after_ms=to_millis(deciding.delay) if isinstance(deciding, RetryLaterError) else 0,
             booking=deciding.booking if isinstance(deciding, ThrottledError) else b"",
             no_retry=isinstance(deciding, DoNotRetryError),

@@ -84,6 +84,8 @@ class ActorStatus(Generic[S]):
     dead_letter_count: int
     # The oldest ones, at most 10.
     dead_letters: list[DeadLetter]
+    # The caller lacks the inspect permission, so it gets neither `state` nor `dead_letters`, nor the error's text.
+    redacted: bool = False
 
 
 @dataclasses.dataclass(frozen=True)
@@ -127,6 +129,7 @@ def _status(wire: pb.ActorStatus, shape: Shape) -> ActorStatus:
         queued=wire.queued,
         attempt=wire.attempt,
         last_error=wire.last_error,
+        redacted=wire.redacted,
         dead_letter_count=wire.dead_letter_count,
         dead_letters=[_dead_letter(each) for each in wire.dead_letters],
     )

@@ -65,7 +65,7 @@ def classify(status: StatusError) -> Failure:
     if code == Code.ALREADY_EXISTS and not call.reason and "troupe.kv.v1.NotApplied" in details:
         return refused_id()
     known_reason = call.reason and call.reason in _CallError.Reason.values()
-    error = error_for(code, message, _CallError.Reason.Name(call.reason) if known_reason else "")
+    error = error_for(code, message, _CallError.Reason.Name(call.reason) if known_reason else "", call.public_message)
     if isinstance(error, FailedPreconditionError) and "troupe.kv.v1.KeyState" in details:
         error.version = kv_pb2.KeyState.FromString(details["troupe.kv.v1.KeyState"]).version
 

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 
 from ._connection import Connection, Rpc
 from ._encoding import Data, Duration, to_bytes, to_seconds
-from ._handlers import Handlers, Job, describe, process_name
+from ._handlers import Handlers, Job, describe, process_name, public_text
 from ._proto import worker_pools_pb2 as pb
 from ._retry import Retry
 from ._streams import AsyncService, Stream, start
@@ -68,7 +68,7 @@ class AsyncPool:
             return []
         request = pb.SubmitRequest(pool=self._name, tasks=wire)
         response = await self._connection.call(_SUBMIT, request, timeout, hold=math.inf)
-        return [error_for(r.code, r.error, "APPLICATION") if r.code else r.data for r in response.results]
+        return [error_for(r.code, r.error, "APPLICATION", r.public_error) if r.code else r.data for r in response.results]
 
     async def serve(
         self, handler: TaskHandler, *, size: int = 1, batch_size: int = 0, timeout: Duration | None = None
@@ -93,6 +93,7 @@ class AsyncPool:
                     result.error = ""
                 except Exception as error:
                     result.code, result.error = describe(error)
+                    result.public_error = public_text(error)
 
             def end() -> None:
                 jobs.remove(job)

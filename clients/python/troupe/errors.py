@@ -31,6 +31,9 @@ class TroupeError(Exception):
     """`reason` names a troupe.actor.v1.CallError.Reason, or is empty. It is "APPLICATION" if a handler failed."""
 
     code = Code.INTERNAL
+    # If a handler lets the error escape, callers without the inspect permission get this text in place of the message.
+    # It is empty for an error that no handler has chosen, since that may name keys or quote values.
+    _public_message: str | None = None
 
     def __init__(self, message: str, *, code: Code | None = None, reason: str = "") -> None:
         super().__init__(message)
@@ -55,6 +58,7 @@ class UnknownOutcomeError(TroupeError):
     """
 
     code = Code.UNKNOWN
+    _public_message = ""
 
 
 class UnavailableError(TroupeError):
@@ -165,10 +169,12 @@ _CLASSES: dict[int, type[TroupeError]] = {
 }
 
 
-def error_for(code: int, message: str, reason: str = "") -> TroupeError:
+def error_for(code: int, message: str, reason: str = "", public_message: str = "") -> TroupeError:
     """Returns the error of the class that belongs to a status code."""
     known = Code(code) if 0 < code < len(Code) else Code.UNKNOWN
     # These classes promise that nothing was done, which a handler's own status code does not.
-    if reason == "APPLICATION" and known in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
-        return TroupeError(message, code=known, reason=reason)
-    return _CLASSES.get(known, TroupeError)(message, code=known, reason=reason)
+    is_plain = reason == "APPLICATION" and known in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED)
+    error = (TroupeError if is_plain else _CLASSES.get(known, TroupeError))(message, code=known, reason=reason)
+    if public_message or reason != "APPLICATION":
+        error._public_message = public_message
+    return error

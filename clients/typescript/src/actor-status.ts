@@ -16,6 +16,8 @@ export interface ActorStatus<State = unknown> {
   schemaVersion: number;
   /** It has a state that the node cannot show as JSON, such as protobuf without a live host. */
   stateOmitted: boolean;
+  /** The caller lacks the inspect permission, so it gets neither `state` nor `deadLetters`, nor the error's text. */
+  redacted: boolean;
   /** No work is left. Dead letters are not work, nor are later reminders or its own unanswered requests. */
   idle: boolean;
   running: boolean;
@@ -51,6 +53,7 @@ export async function getStatus(
     state: state && fromJson(state.json, "state"),
     schemaVersion: state?.schemaVersion ?? 0,
     stateOmitted: state?.json === "",
+    redacted: status.redacted,
     idle,
     running,
     queued,

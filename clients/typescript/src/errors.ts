@@ -216,10 +216,37 @@ function failureText(thrown: unknown): string {
   }
 }
 
+const publicTexts = new WeakMap<TroupeError, string>();
+
+/**
+ * Marks an error that a node has sent, with the part of its text that a handler has chosen. Without such a text, only
+ * another handler's error may be passed on to every caller, since a node's own may name keys or quote values.
+ */
+export function received<E extends TroupeError>(error: E, publicText?: string): E {
+  if (publicText !== undefined) publicTexts.set(error, publicText);
+  else if (error.reason !== "APPLICATION" && !publicTexts.has(error)) publicTexts.set(error, "");
+  return error;
+}
+
+/** What a caller without the inspect permission may see of what a handler threw. Empty if the error is uncaught. */
+export function publicErrorOf(thrown: unknown): string {
+  try {
+    const deciding = decidingError(thrown);
+    if (!deciding || deciding instanceof UnknownOutcomeError) return "";
+    return sendable(publicTexts.get(deciding) ?? (messageOf(deciding) || deciding.code));
+  } catch {
+    // Even `instanceof` throws for a revoked proxy.
+    return "";
+  }
+}
+
+function sendable(text: string): string {
+  return text.slice(0, MAX_HANDLER_ERROR_LENGTH).replace(/\p{Surrogate}/gu, "\ufffd");
+}
+
 /** Encodes what a handler threw. Neither the code nor the text is ever empty, because that means success. */
 export function handlerFailure(thrown: unknown): HandlerFailure {
-  const text = failureText(thrown).slice(0, MAX_HANDLER_ERROR_LENGTH);
-  const error = text.replace(/\p{Surrogate}/gu, "\ufffd") || "the handler failed";
+  const error = sendable(failureText(thrown)) || "the handler failed";
   const failure = (code: Code) => ({ code: CODES.indexOf(code) + 1, error });
   try {
     const deciding = decidingError(thrown);

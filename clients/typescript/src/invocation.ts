@@ -2,6 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
 import { checkingResult, handlerFailure, IncompatibleStateError, invalid, onlyRetriesLater } from "./errors.js";
+import { publicErrorOf } from "./errors.js";
 import { TroupeError } from "./errors.js";
 import {
   type Invocation,
@@ -172,11 +173,11 @@ export class Run {
     if (!this.abandoned && (stateJson || deletesState)) this.stateJson = stateJson;
   }
 
-  private failureOf({ method }: Invocation_Turn, error: unknown): TurnResult {
+  private failureOf({ method, messageId }: Invocation_Turn, error: unknown): TurnResult {
     if (!onlyRetriesLater(error) && !this.abandoned) {
-      this.host.log(`${method} of ${this.invocation.actor} failed`, error);
+      this.host.log(`in message ${messageId}, ${method} of ${this.invocation.actor} failed`, error);
     }
-    return handlerFailure(error);
+    return { ...handlerFailure(error), publicError: publicErrorOf(error) };
   }
 
   private async activate(message: Invocation_Turn): Promise<void> {

@@ -1,6 +1,6 @@
 import { fromBinary } from "@bufbuild/protobuf";
 
-import { type Code, ConditionFailedError, type Reason, TroupeError } from "./errors.js";
+import { type Code, ConditionFailedError, type Reason, received, TroupeError } from "./errors.js";
 import { CallError_Delivery, CallError_Reason, CallErrorSchema } from "./gen/troupe/actor/v1/actor_pb.js";
 import { KeyStateSchema, NotAppliedSchema } from "./gen/troupe/kv/v1/kv_pb.js";
 import { NotSentError, RpcError, StaleCredentialsError } from "./transport.js";
@@ -39,11 +39,11 @@ const REFUSED: Code[] = ["UNAUTHENTICATED", "PERMISSION_DENIED", "RESOURCE_EXHAU
 const TRANSIENT: Reason[] = ["HOST_UNAVAILABLE", "OVERLOADED", "CONNECTION_LOST", "TIMEOUT"];
 
 function classifyCallError({ code, message }: RpcError, encoded: Uint8Array): Failure {
-  const { reason: number, delivery } = fromBinary(CallErrorSchema, encoded);
+  const { reason: number, delivery, publicMessage } = fromBinary(CallErrorSchema, encoded);
   const outcome = delivery === CallError_Delivery.NOT_DELIVERED ? "refused" : "unknown";
   if (number === CallError_Reason.REQUEST_ID_IN_USE) return idInUse(outcome);
   const reason = number === CallError_Reason.REASON_UNSPECIFIED ? undefined : (CallError_Reason[number] as Reason);
-  const error = new TroupeError(code, message, reason);
+  const error = received(new TroupeError(code, message, reason), publicMessage);
   if (delivery === CallError_Delivery.DELIVERED) return { error, outcome: "answered", transient: false };
   return {
     error,
@@ -61,6 +61,7 @@ export function classifyUnsent({ code, message }: RpcError): Failure {
 export function classify(failed: RpcError): Failure {
   if (failed instanceof NotSentError) return classifyUnsent(failed);
   const failure = classifyStatus(failed);
+  received(failure.error);
   return failed instanceof StaleCredentialsError ? { ...failure, transient: true } : failure;
 }
 

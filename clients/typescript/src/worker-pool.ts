@@ -1,6 +1,6 @@
 import type { Caller, CallOptions } from "./caller.js";
 import type { Client } from "./client.js";
-import { codeOf, handlerFailure, TroupeError } from "./errors.js";
+import { codeOf, handlerFailure, publicErrorOf, received, TroupeError } from "./errors.js";
 import { type PoolTask, WorkerPoolService, type WorkResponse } from "./gen/troupe/messaging/v1/worker_pools_pb.js";
 import { type HandlerContext, handlerContext } from "./handler-context.js";
 import type { Service } from "./resuming-stream.js";
@@ -53,7 +53,7 @@ async function runTask(
   } catch (error) {
     if (!signal.aborted) log(error);
     const { code, error: message } = handlerFailure(error);
-    return { token, code, error: message };
+    return { token, code, error: message, publicError: publicErrorOf(error) };
   }
 }
 
@@ -71,8 +71,10 @@ export class WorkerPool {
     const encoded = tasks.map((data, i) => ({ data: bytes(`tasks[${i}]`, data), id: `${batch}-${i}` }));
     const request = { pool: this.name, tasks: encoded };
     const { results } = await this.caller.call(rpc.submit, request, options, { kind: "write", holdMs: Infinity });
-    return results.map(({ code, error, data }) =>
-      code === 0 ? { ok: true, data } : { ok: false, error: new TroupeError(codeOf(code), error) },
+    return results.map(({ code, error, data, publicError }) =>
+      code === 0
+        ? { ok: true, data }
+        : { ok: false, error: received(new TroupeError(codeOf(code), error), publicError ?? error) },
     );
   }
 

@@ -73,6 +73,8 @@ absl::Status HandlerError(const InvocationResult::Turn& turn, const std::string&
   const auto code = known ? static_cast<absl::StatusCode>(turn.code()) : absl::StatusCode::kUnknown;
   std::optional<absl::string_view> chosen;
   if (turn.has_public_error()) chosen = WithoutDeliverySuffix(turn.public_error());
+  // This text is the SDK's, and may quote the state.
+  if (turn.invalid_result()) chosen = "";
   return TurnFailure({code, WithoutDeliverySuffix(turn.error())}, chosen, message_id);
 }
 

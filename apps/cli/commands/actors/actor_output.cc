@@ -123,7 +123,8 @@ void PrintActorStatus(Printer& print, const actor::v1::ActorStatus& status) {
   const auto line = [&](const char* label, const std::string& text) { PrintLabeled(print, label, Harmless(text)); };
   line("Actor", absl::StrCat(status.actor(), status.exists() ? "" : " (nothing stored)"));
   line("Status", status.idle() ? "idle" : status.running() ? "running" : "waiting");
-  line("State", status.has_state() ? PayloadText(status.state(), print.format()) : "none");
+  const char* const absent = status.redacted() ? "hidden; reading it needs the permission --inspect" : "none";
+  line("State", status.has_state() ? PayloadText(status.state(), print.format()) : absent);
   line("Queued", Counted(status.queued(), "message", "messages"));
   if (status.attempt() != 0) line("Attempt", absl::StrCat(status.attempt()));
   line("Dead", Counted(status.dead_letter_count(), "dead letter", "dead letters"));

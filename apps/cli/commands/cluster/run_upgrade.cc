@@ -1,9 +1,13 @@
 // upgrade: prints the cluster version and what each node supports, or finalizes an upgrade.
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/placement_output.h"
+#include "clients/cpp/auth_api.h"
+#include "kvstore/auth/policy.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -16,12 +20,48 @@ std::string UpgradeAdvice(const cluster::v1::Upgrade& upgrade) {
                       upgrade.newest_version());
 }
 
+// The actors of `role` that it may call, but will no longer be allowed to inspect.
+std::vector<std::string> GrantsLosingInspect(const auth::v1::Permissions& role) {
+  const Permissions kept{.admin = role.admin(), .inspect = {role.inspect().begin(), role.inspect().end()}};
+  std::vector<std::string> lost;
+  for (const std::string& grant : role.call()) {
+    if (!(IsGrantOfName(grant) ? kept.CanInspect(grant) : kept.CanInspectAll(PrefixOfGrant(grant))))
+      lost.push_back(grant);
+  }
+  return lost;
+}
+
+// For each role that finalizing takes --inspect from, a line with the command that lets it keep that permission.
+std::vector<std::string> RolesLosingInspect(CommandCall call, const cluster::v1::Upgrade& upgrade) {
+  if (call.auth == nullptr || upgrade.cluster_version() >= kExactGrantsVersion) return {};
+  const auto roles = call.auth->ListRoles(call.invocation.settings.timeout);
+  if (!roles.ok()) {
+    return {absl::StrCat("those with --call will lose --inspect, but cannot be listed: ",
+                         Harmless(std::string(roles.status().message())))};
+  }
+  std::vector<std::string> lines;
+  for (const auth::v1::Role& role : roles->roles()) {
+    const std::vector<std::string> lost = GrantsLosingInspect(role.permissions());
+    if (lost.empty()) continue;
+    const std::string name = Escaped(role.name());
+    std::string line = absl::StrCat(name, " will lose --inspect; to keep it: troupe auth role grant ", name);
+    for (const std::string& grant : lost) absl::StrAppend(&line, " --inspect=", AsWord(grant));
+    lines.push_back(std::move(line));
+  }
+  return lines;
+}
+
 ExitCode ShowUpgrade(CommandCall call) {
   const auto upgrade = call.placement.GetUpgrade(call.invocation.settings.timeout);
   if (!upgrade.ok()) return call.print.Failed(upgrade.status(), Effect::kReads);
-  if (call.print.format() == Format::kJson) return PrintProtoJson(call.print, *upgrade);
+  const std::vector<std::string> roles = RolesLosingInspect(call, *upgrade);
+  if (call.print.format() == Format::kJson) {
+    for (const std::string& role : roles) call.print.Note("note: roles: " + role);
+    return PrintProtoJson(call.print, *upgrade);
+  }
   PrintLabeled(call.print, "Version", absl::StrCat("cluster version ", upgrade->cluster_version()));
   PrintLabeled(call.print, "Upgrade", UpgradeAdvice(*upgrade));
+  for (const std::string& role : roles) PrintLabeled(call.print, "Roles", role);
   if (call.print.format() == Format::kTable) call.print.Line("");
   Table table({{"NODE"}, {"SUPPORTS", true}, {"FORMAT", true}});
   const auto number = [](uint32_t value) { return value == 0 ? "" : absl::StrCat(value); };
@@ -40,8 +80,10 @@ std::string FinalizeConsequence(CommandCall call) {
   if (upgrade.ok() && upgrade->cluster_version() >= upgrade->newest_version()) return "";
   const std::string versions =
       upgrade.ok() ? absl::StrCat(" from ", upgrade->cluster_version(), " to ", upgrade->newest_version()) : "";
+  const bool affects_roles = upgrade.ok() && !RolesLosingInspect(call, *upgrade).empty();
   return absl::StrCat("This permanently raises the cluster version", versions,
-                      ". No node can be rolled back to an older release afterwards.");
+                      ". No node can be rolled back to an older release afterwards.",
+                      affects_roles ? " The roles that `troupe upgrade` lists lose the permission --inspect." : "");
 }
 
 ExitCode FinalizeUpgrade(CommandCall call) {

@@ -10,12 +10,16 @@
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/security/auth_output.h"
 #include "clients/cpp/auth_api.h"
+#include "kvstore/auth/policy.h"
 #include "kvstore/auth/token.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 
 namespace troupe {
 namespace {
+
+constexpr const char* kGrantFlags[] = {"--read",      "--write", "--call", "--inspect", "--publish",
+                                       "--subscribe", "--pool",  "--host", "--manage"};
 
 // The subcommand's argument; empty if it has none.
 std::string AuthName(const Invocation& invocation) {
@@ -62,14 +66,13 @@ ExitCode AuthListRoles(CommandCall call) {
   return ExitCode::kDone;
 }
 
-// An unset shell variable or a habit from other systems makes a prefix match more or less than was meant.
-void NoteSurprisingPrefixes(CommandCall call) {
-  for (const char* flag : {"--read", "--write", "--call", "--publish", "--subscribe", "--pool", "--host", "--manage"}) {
-    for (const std::string& prefix : call.invocation.ValuesOf(flag)) {
-      if (prefix.empty()) call.print.Note(absl::StrCat("note: the empty prefix of ", flag, " matches everything"));
-      if (!prefix.ends_with('*') && !prefix.ends_with('#')) continue;
-      call.print.Note(absl::StrCat("note: the ", prefix.substr(prefix.size() - 1), " in ",
-                                   Quoted(prefix, kMaxShownValueBytes), " is not a wildcard"));
+// A habit from other systems makes a grant cover less than was meant.
+void NoteFalseWildcards(CommandCall call) {
+  for (const char* flag : kGrantFlags) {
+    for (const std::string& grant : call.invocation.ValuesOf(flag)) {
+      if (!grant.ends_with('#') && PrefixOfGrant(grant).find('*') == std::string_view::npos) continue;
+      call.print.Note(absl::StrCat("note: only a final * is a wildcard, so ", Quoted(grant, kMaxShownValueBytes),
+                                   " is no pattern"));
     }
   }
 }
@@ -123,7 +126,7 @@ ExitCode AuthUpdateRole(CommandCall call) {
   return ChangeAuth(call, "role", [&] {
     const auto role = call.auth->UpdateRole(request, call.invocation.settings.timeout);
     if (role.ok()) PrintChangedRole(call.print, *role);
-    if (role.ok() && request.has_grant()) NoteSurprisingPrefixes(call);
+    if (role.ok() && request.has_grant()) NoteFalseWildcards(call);
     if (role.ok() && !request.create() && HasKeyPrefixes(request.grant())) NoteUnlimitedKeyspaces(call, *role);
     return role.status();
   });
@@ -243,6 +246,12 @@ absl::Status CheckAuthInvocation(Invocation& invocation) {
   if (subcommand.run == AuthRevokeToken) return absl::OkStatus();
   if (TokenIdOf(AuthName(invocation)).has_value()) return absl::InvalidArgumentError("takes a name, not a token");
   if (invocation.ValuesOf("--keyspace").size() > 1) return absl::InvalidArgumentError("takes only one --keyspace");
+  for (const char* flag : kGrantFlags) {
+    // An empty grant usually comes from a variable that is not set.
+    if (std::ranges::none_of(invocation.ValuesOf(flag), [](const std::string& grant) { return grant.empty(); }))
+      continue;
+    return absl::InvalidArgumentError(absl::StrCat("got an empty ", flag, "; for everything, write ", flag, "='*'"));
+  }
   const bool needs_flag = subcommand.name.ends_with("grant") || subcommand.name.ends_with("revoke");
   if (!needs_flag || !invocation.flags.empty()) return absl::OkStatus();
   return absl::InvalidArgumentError("needs " + absl::StrJoin(subcommand.flags, " or ", absl::StreamFormatter()));
@@ -308,7 +317,9 @@ Command DefineAuth() {
               "are enforced only when the nodes require TLS.\n\n"
               "Users and roles that were made with etcdctl are listed too, and can be removed here. Such a role\n"
               "is named KEYSPACE/NAME.\n\n"
-              "Most flags may be repeated. A PREFIX has no wildcards, and an empty one matches everything.",
+              "Most flags may be repeated. A PREFIX that ends in a letter or a digit covers that name, and what\n"
+              "follows it after a separator: / or : in keys and actors, and . in topics and pools. So account:42\n"
+              "does not cover account:420. A final * asks for a plain prefix, and '*' covers everything.",
           .examples =
               "auth whoami\n"
               "auth role list\n"

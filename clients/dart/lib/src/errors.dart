@@ -143,6 +143,20 @@ Code codeOfFailure(Object error) {
   return codes.firstWhere((code) => code != Code.ok, orElse: () => Code.internal);
 }
 
+final _publicTexts = Expando<String>();
+
+/// Records the part of a received error's text that its handler has chosen, if the node has given one.
+E withPublicText<E extends TroupeException>(E error, Object? text) {
+  if (text is String) _publicTexts[error] = text;
+  return error;
+}
+
+/// What a caller without the inspect permission may see of what a handler threw. Empty if the error is uncaught.
+String publicTextOf(Object error) {
+  final chosen = _membersOf(error).whereType<ApplicationException>().firstOrNull;
+  return chosen == null ? '' : _publicTexts[chosen] ?? describeFailure(chosen);
+}
+
 /// A short text for what a handler threw. It is never empty, because an empty one means success in an ack.
 String describeFailure(Object error) {
   String text;

@@ -55,7 +55,7 @@ final class Failure implements Exception {
     final delivery = call.json['delivery'];
     final outcome = delivery == 'NOT_DELIVERED' ? Outcome.refused : Outcome.unknown;
     if (call.json['reason'] == 'REQUEST_ID_IN_USE') return IdInUse(outcome);
-    final error = exceptionFor(code, message, reason);
+    final error = withPublicText(exceptionFor(code, message, reason), call.json['public_message']);
     if (delivery == 'DELIVERED' || (reason == Reason.application && delivery != 'NOT_DELIVERED')) {
       // UnavailableException would promise that nothing was done.
       final result = error is UnavailableException ? RequestException(code, message, reason) : error;

@@ -104,7 +104,7 @@ final class Worker {
       result = {'data': encodeBytes(data)};
     } on Object catch (error, trace) {
       _log('the task ${task.id} failed', error, trace);
-      result = {'code': codeOfFailure(error).index, 'error': describeFailure(error)};
+      result = {'code': codeOfFailure(error).index, 'error': describeFailure(error), 'public_error': publicTextOf(error)};
     }
     task._link.send({
       'results': [
@@ -145,7 +145,7 @@ final class WorkerPool {
         if (result.number('code') == 0)
           TaskSuccess(result.bytes('data'))
         else
-          TaskFailure(ApplicationException(Code.ofFailure(result.number('code')), result.string('error'))),
+          TaskFailure(withPublicText(ApplicationException(Code.ofFailure(result.number('code')), result.string('error')), result.json['public_error'])),
     ];
   }
 

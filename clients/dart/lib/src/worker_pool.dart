@@ -104,7 +104,11 @@ final class Worker {
       result = {'data': encodeBytes(data)};
     } on Object catch (error, trace) {
       _log('the task ${task.id} failed', error, trace);
-      result = {'code': codeOfFailure(error).index, 'error': describeFailure(error), 'public_error': publicTextOf(error)};
+      result = {
+        'code': codeOfFailure(error).index,
+        'error': describeFailure(error),
+        'public_error': publicTextOf(error),
+      };
     }
     task._link.send({
       'results': [
@@ -145,7 +149,12 @@ final class WorkerPool {
         if (result.number('code') == 0)
           TaskSuccess(result.bytes('data'))
         else
-          TaskFailure(withPublicText(ApplicationException(Code.ofFailure(result.number('code')), result.string('error')), result.json['public_error'])),
+          TaskFailure(
+            withPublicText(
+              ApplicationException(Code.ofFailure(result.number('code')), result.string('error')),
+              result.json['public_error'],
+            ),
+          ),
     ];
   }
 

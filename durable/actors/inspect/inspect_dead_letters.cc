@@ -14,6 +14,7 @@
 #include "cluster/app/call_error.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/inspect/inspection.h"
+#include "durable/workflows/json_run.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe::durable {
@@ -247,6 +248,26 @@ Task<api::ReplayDeadLettersResponse> ReplayLettersOfType(Inspection inspection, 
   co_return response;
 }
 
+// A step's outcome and a timer come only once, so a run that has lost one would wait for it forever.
+Task<absl::Status> CheckNoRunNeeds(Inspection inspection, std::string name, uint64_t number) {
+  const std::string prefix = ActorKeys(name).InboxPrefix();
+  ResultMemory memory{.auxiliary = true};
+  const absl::StatusOr<std::vector<pb::QueuedMessage>> first =
+      co_await ReadQueue(inspection.router, prefix, /*from=*/0, /*limit=*/1, inspection.deadline, &memory);
+  if (!first.ok()) co_return first.status();
+  // The owner refuses to skip any other message than the first.
+  if (first->empty() || first->front().sequence() != number) co_return absl::OkStatus();
+  const std::string& method = first->front().call().message();
+  if (method != "step_done" && method != "wake") co_return absl::OkStatus();
+  const absl::StatusOr<StoredHead> stored = co_await ReadHeadOfKnownType(inspection, name);
+  if (!stored.ok()) co_return stored.status();
+  const api::StoredPayload state = StoredPayloadOf(stored->head.state());
+  if (!RunFromJson(name, state.json(), RunDetail::kSummary).ok()) co_return absl::OkStatus();
+  co_return absl::FailedPreconditionError(
+      absl::StrCat(QuotedExcerpt(name), " is a workflow's run, which cannot continue without its message ", method,
+                   ": deploy a fix, or give the run up with troupe actor delete"));
+}
+
 Task<api::ReplayDeadLettersResponse> SkipFirstMessage(Inspection inspection, api::ReplayDeadLettersRequest request) {
   if (request.all() || request.number() != 0 || request.discard() || !request.type().empty()) {
     co_return absl::InvalidArgumentError("give `skip` with `actor` alone");
@@ -257,6 +278,8 @@ Task<api::ReplayDeadLettersResponse> SkipFirstMessage(Inspection inspection, api
   if (!inspection.runtime.hosts().IsDurable(TypeOfActor(request.actor())).value_or(true)) {
     co_return absl::FailedPreconditionError(QuotedExcerpt(request.actor()) + " is not durable, so it has no inbox");
   }
+  const absl::Status needless = co_await CheckNoRunNeeds(inspection, request.actor(), request.skip());
+  if (!needless.ok()) co_return needless;
   pb::OwnerCall call;
   call.set_kind(pb::OwnerCall::SKIP);
   call.mutable_call()->set_actor(request.actor());

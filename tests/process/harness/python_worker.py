@@ -8,8 +8,8 @@ import tempfile
 import node
 
 
-def start(test, at, actors, concurrency=None):
-    """`actors` declares them on `worker`. Returns the process once the node has accepted it."""
+def start(test, at, actors, concurrency=None, **variables):
+    """`actors` declares them on `worker`, and `variables` join its environment. Returns the process once it hosts."""
     program = "\n".join(
         [
             "import troupe",
@@ -21,7 +21,7 @@ def start(test, at, actors, concurrency=None):
         ]
     )
     environment = node.clean_environment(
-        TROUPE_ENDPOINT=at.address, PYTHONPATH=os.path.join(node.RUNFILES, "clients/python")
+        TROUPE_ENDPOINT=at.address, PYTHONPATH=os.path.join(node.RUNFILES, "clients/python"), **variables
     )
     with tempfile.NamedTemporaryFile(dir=test.directory, prefix="worker", delete=False) as log:
         worker = subprocess.Popen([sys.executable, "-B", "-c", program], env=environment, stdout=log, stderr=log)

@@ -13,6 +13,7 @@ import claims
 import node
 import scale_cluster
 import stored_data
+from troupe.actor.v1 import virtual_pb2, virtual_pb2_grpc
 from workflow_hosts import DRIVERS, HOLD, LANGUAGES, connected, describe, hosting, run_of, send, stored_state
 
 
@@ -64,6 +65,24 @@ class Release07Test(scale_cluster.ScaleTest):
             self.assertGreaterEqual(found.inbox.size, run["queued"], actor)
             for step in run["attempts"]:
                 self.assertEqual(describe(at, step).inbox.size, 1, step)
+            if run["state"]:
+                self.assert_is_converted(at, actor, run)
+
+    def assert_is_converted(self, at: node.Node, actor: str, recorded: dict[str, Any]) -> None:
+        service = virtual_pb2_grpc.VirtualActorServiceStub(at.channel)
+        found = service.GetRun(virtual_pb2.GetRunRequest(actor=actor, attempts=True), timeout=node.DEADLINE)
+        run, state = found.run, recorded["state"]
+        self.assertEqual(run.Status.Name(run.status).lower(), state["status"], actor)
+        self.assertEqual(json.loads(run.input_json or "null"), state.get("input"), actor)
+        self.assertEqual(run.cancel_requested, "cancel" in state, actor)
+        self.assertEqual(
+            [(each.Kind.Name(each.kind).lower(), each.name, each.done_ms, each.unsent) for each in run.entries],
+            [(each["kind"], each.get("name", ""), each.get("done_ms", 0), "unsent" in each) for each in state["log"]],
+            actor,
+        )
+        if run.status == run.RUNNING and len(found.steps) < 20:
+            self.assertLessEqual(set(recorded["attempts"]), {step.actor for step in found.steps}, actor)
+        self.assertEqual(stored_state(at, actor), state, "reading a run does not change it")
 
     def assert_finishes_runs_of(self, language: str, at: node.Node) -> None:
         runs = {actor: run for actor, run in self.runs.items() if run["language"] == language}

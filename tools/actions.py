@@ -153,12 +153,14 @@ def etcd(job: Job) -> None:
 
 
 def etcd_clients(job: Job) -> None:
-    registries = "Go's module proxy and Maven Central"
+    registries = "Go's module proxy, Maven Central and npm's registry"
     if clients := job.install("clients", "tests/etcd/clients/install.sh", f"{job.cache}/etcd", needs=registries):
         process_tests("etcd_clients")(job, "java-and-go", ETCD_CLIENTS=clients)
     requirements = "tests/process/etcd/requirements.txt"
     if venv := job.install("patroni", "tools/lint_venv.sh", f"{job.cache}/patroni", requirements, needs="PyPI"):
         process_tests("python_clients")(job, "python-clients", ETCD_PYTHON_CLIENTS=venv)
+        if clients:
+            process_tests("etcd_watchers")(job, "watchers", ETCD_CLIENTS=clients, ETCD_PYTHON_CLIENTS=venv)
 
 
 def kubernetes(job: Job) -> None:

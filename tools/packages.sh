@@ -47,7 +47,7 @@ for_debs=(dpkg-dev libstdc++-12-pic patchelf python3)
 for_package=("${for_debs[@]}" ca-certificates python3-venv)
 for_docs=(ca-certificates doxygen python3-venv)
 # Debian's npm conflicts with a Node.js from elsewhere.
-command -v npm >/dev/null || for_package+=(npm) for_docs+=(npm)
+command -v npm >/dev/null || for_package+=(npm) for_docs+=(npm) for_etcd_clients+=(npm)
 for_arm64=(g++-aarch64-linux-gnu qemu-user)
 for_systems=(ca-certificates cmake dpkg-dev g++-mingw-w64-x86-64-posix make python3-venv tzdata wine wine64)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)

@@ -179,7 +179,7 @@ LONG = [
     Step("kubernetes", actions.kubernetes, "test go partitions etcd",
          about="kube-apiserver and its storage tests, against the etcd endpoint of three nodes"),
     Step("etcd-clients", actions.etcd_clients, "test go partitions etcd etcd_clients",
-         about="Patroni, and etcd's clients for Java, Go and Python"),
+         about="Patroni, and etcd's clients for Go, Java, Node.js and Python"),
     Step("bench", actions.benchmarks, "test quick", about="builds the benchmarks, and runs each briefly"),
     Step("coverage", actions.coverage, about="the tests must reach 90% of the lines in actor/"),
     Step("cmake", checks("the actor library through FetchContent", {

@@ -437,6 +437,18 @@ TEST(NodeConfigTest, WebSocketOriginsAreWrittenAsBrowsersSendThem) {
   }
 }
 
+TEST(NodeConfigTest, CertificateLoginsAreASwitchThatNeedsEtcdsCa) {
+  Machine machine;
+  const absl::StatusOr<ParsedConfig> parsed =
+      machine.Parse({"--etcd-listen=127.0.0.1:2379", "--etcd-client-cert-auth", "--etcd-tls-cert=a", "--etcd-tls-key=b",
+                     "--etcd-tls-ca=c"});
+  ASSERT_TRUE(parsed.ok()) << parsed.status();
+  EXPECT_EQ(parsed->config.etcd_client_cert_auth, "on");
+  EXPECT_THAT(machine.Error({"--etcd-client-cert-auth=true"}), HasSubstr("also needs --etcd-tls-ca"));
+  EXPECT_THAT(machine.FileError("etcd-client-cert-auth = true\n"), HasSubstr("also needs --etcd-tls-ca"));
+  EXPECT_THAT(machine.Error({"--etcd-client-cert-auth=maybe"}), HasSubstr("is neither on nor off"));
+}
+
 TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
   Machine machine;
   EXPECT_EQ(machine.FileError("\n  data_dri = \"x\"\n"), "a.toml:2:3: unknown key \"data_dri\"; nearest: \"data-dir\"");

@@ -55,6 +55,10 @@ std::optional<Problem> TlsModeWarning(const NodeConfig& config, bool etcd_auth_e
   }
   const bool exposes_etcd = ExposesEtcdApi(config) && !etcd_auth_enabled && config.etcd_tls_ca.empty();
   if (mode == TlsMode::kRequired || (ListensOnLoopback(config) && !exposes_etcd)) return std::nullopt;
+  if (ListensOnLoopback(config) && !TlsIsTurnedOff(config)) {
+    return Problem{.summary = "etcd's port serves only callers on loopback, because it needs no login",
+                   .remedy = "run `etcdctl auth enable` on this machine, or pass --tls-mode=off to admit anybody"};
+  }
   const char* exposure = ListensOnLoopback(config) ? "the etcd port can read and change the default keyspace"
                                                    : "the gRPC port can read and change all data";
   return Problem{.summary = absl::StrCat(config.etcd_tls_cert.empty() ? "TLS" : "the nodes' TLS",

@@ -43,6 +43,16 @@ func refusesLogin(err error) bool {
 	return errors.Is(err, rpctypes.ErrGRPCUserEmpty) || errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken)
 }
 
+// Returns nil unless the watch was cancelled for lack of a valid login.
+func loginErrorOf(watch *pb.WatchResponse) error {
+	for _, err := range []error{rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCInvalidAuthToken} {
+		if watch.GetCancelReason() == err.Error() {
+			return err
+		}
+	}
+	return nil
+}
+
 func isKeyRequest(request proto.Message) bool {
 	switch request.(type) {
 	case *pb.RangeRequest, *pb.PutRequest, *pb.DeleteRangeRequest, *pb.TxnRequest, *pb.WatchCreateRequest:
@@ -203,7 +213,11 @@ func (a *authRun) changePassword() *pb.AuthUserChangePasswordRequest {
 		hash := must(bcrypt.GenerateFromPassword([]byte(a.password()), bcrypt.MinCost))
 		return &pb.AuthUserChangePasswordRequest{Name: a.user(), HashedPassword: base64.StdEncoding.EncodeToString(hash)}
 	}
-	return &pb.AuthUserChangePasswordRequest{Name: a.user(), Password: a.password()}
+	change := &pb.AuthUserChangePasswordRequest{Name: a.user(), Password: a.password()}
+	for change.Password == a.passwords[change.Name] {
+		change.Password = a.password()
+	}
+	return change
 }
 
 func passwordOf(change *pb.AuthUserChangePasswordRequest) string {

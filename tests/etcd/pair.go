@@ -73,6 +73,9 @@ func (p *pair) call(request proto.Message) { p.callAs(caller{}, request) }
 func (p *pair) callAs(from caller, request proto.Message) (response, response, error) {
 	want, wantErr := send(p.etcd, from.etcdToken, request)
 	got, gotErr := send(p.nextNode(), from.troupeToken, request)
+	if watch, ok := got.(*pb.WatchResponse); ok && gotErr == nil {
+		gotErr = loginErrorOf(watch)
+	}
 	if refusesLogin(gotErr) && !refusesLogin(wantErr) && isKeyRequest(request) {
 		// etcd checks the login later, and only cancels a watch. It must refuse a plain read as Troupe has.
 		_, wantErr = send(p.etcd, from.etcdToken, &pb.RangeRequest{Key: []byte("a")})

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "actor/executor/deterministic_executor.h"
+#include "kvstore/auth/auth_rows.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/users/password_checker.h"
 
@@ -16,8 +17,7 @@ namespace {
 constexpr int kQuickCost = 4;
 
 StoredPassword StoredFromHash(const std::string& hash) {
-  const internal::v1::PasswordVerifier verifier = NewVerifier(hash, SecureRandomBytes).value();
-  return {verifier.bcrypt_setting(), verifier.token_key(), verifier.token_id(), verifier.token_sha256()};
+  return StoredPasswordOf(NewVerifier(hash, SecureRandomBytes).value());
 }
 
 StoredPassword Stored(const std::string& password) {

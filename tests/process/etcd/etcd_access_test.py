@@ -35,7 +35,12 @@ class EtcdAccessTest(tls_cluster.TlsTest):
             for name in etcd_api.METHODS.keys() - {"Authenticate"}:
                 call = getattr(client, name)
                 with self.subTest(name):
-                    assert_error(self, *error, lambda call=call: next(call()))
+                    if name == "Watch" and error != DENIED:
+                        stream = call()
+                        stream.send(create_request={"key": b"a"})
+                        self.assertEqual(etcd_users.refusal_of_watch(stream), (error[0], "etcdserver: " + error[1]))
+                    else:
+                        assert_error(self, *error, lambda call=call: next(call()))
         self.n1.await_log('audit denial: user="bob".*/etcdserverpb.*has no keyspace')
         plaintext = etcd_api.connect(self, self.n1)
         for call in (plaintext.Status, plaintext.Authenticate):

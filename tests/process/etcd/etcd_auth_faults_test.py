@@ -69,7 +69,7 @@ class SeveralNodesTest(node.NodeTest):
         self.clients = [etcd_api.connect(self, each) for each in nodes]
         self.root = etcd_users.enable_auth(self.clients[0])
 
-    def test_every_node_checks_a_leases_keys_and_ends_the_streams_of_a_lost_range(self):
+    def test_every_node_checks_a_leases_keys_and_cancels_the_watches_of_a_lost_range(self):
         etcd_users.add_tenant(self.root, "pg1", READWRITE=b"/pg1/")
         own, foreign = (self.root.LeaseGrant(TTL=600).ID for _ in range(2))
         self.root.Put(key=b"/pg2/a", lease=foreign)
@@ -87,7 +87,7 @@ class SeveralNodesTest(node.NodeTest):
         watches = [pg1.watch(key=b"/pg1/a") for pg1 in tenants]
         self.root.UserRevokeRole(name="pg1", role="pg1")
         for pg1, watch in zip(tenants, watches, strict=True):
-            self.assertEqual(outcome(watch.__next__), etcd_users.RANGE_LOST)
+            self.assertEqual(etcd_users.refusal_of_watch(watch), DENIED)
             self.assertEqual(outcome(pg1.Range, key=b"/pg1/a"), DENIED)
 
     def test_concurrent_additions_through_all_nodes_succeed_or_are_refused_without_effect(self):

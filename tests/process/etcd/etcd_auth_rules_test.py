@@ -198,7 +198,7 @@ def outcome_of_rule(client, rule, keys):
             response = next(stream)
             stream.call.cancel()
             if rule.method == "Watch" and response.canceled:
-                return DENIED if response.cancel_reason == etcd_users.WATCH_DENIED else response.cancel_reason
+                return etcd_users.WATCH_REFUSALS.get(response.cancel_reason, response.cancel_reason)
         elif rule.method in ("Observe", "Snapshot"):
             stream = method(**fields)
             next(stream)

@@ -43,6 +43,47 @@ class PasswordTest(AuthCase):
         self.root.UserAdd(name="pg1", password="new")
         self.assertEqual(outcome(renewed.Status), INVALID_TOKEN)
 
+    def test_setting_the_same_password_changes_nothing(self) -> None:
+        self.root.UserAdd(name="hashed", hashedPassword=etcd_users.CHEAP_HASH)
+        hashed = self.anonymous.with_token(
+            self.anonymous.Authenticate(name="hashed", password=etcd_users.CHEAP_PASSWORD).token
+        )
+        watch = self.pg1.watch(key=b"/pg1/a")
+        self.root.UserChangePassword(name="pg1", password=password_of("pg1"))
+        self.root.UserChangePassword(name="hashed", hashedPassword=etcd_users.CHEAP_HASH)
+        self.root.UserChangePassword(name="hashed", password=etcd_users.CHEAP_PASSWORD)
+        self.assertEqual((outcome(self.pg1.Put, key=b"/pg1/a"), outcome(hashed.Status)), (OK, OK))
+        self.assertEqual(next(watch).events[0].kv.key, b"/pg1/a")
+
+    def test_the_cli_revokes_a_token_and_the_password_gives_a_new_one(self) -> None:
+        tokens = [etcd_users.token_of(self.anonymous, "pg1")]
+        for _ in range(2):
+            watch = self.anonymous.with_token(tokens[-1]).watch(key=b"/pg1/a")
+            listed = json.loads(troupe(self.n1, "-o", "json", "auth", "token", "list", "pg1"))
+            self.assertIsNone(listed["create_time"])
+            troupe(self.n1, "auth", "token", "revoke", listed["id"])
+            self.assertEqual(outcome(watch.__next__), etcd_users.LOGIN_REVOKED)
+            tokens.append(etcd_users.token_of(self.anonymous, "pg1"))
+        self.root.UserChangePassword(name="pg1", password=password_of("pg1"))
+        self.assertEqual(outcome(self.anonymous.with_token(tokens[-1]).Put, key=b"/pg1/a"), OK)
+        # The new ID is no secret, so it must not make an old secret valid.
+        current_id = tokens[-1].rpartition("_")[0]
+        for old in tokens[:-1]:
+            for token in (old, current_id + "_" + old.rpartition("_")[2]):
+                self.assertEqual(outcome(self.anonymous.with_token(token).Status), INVALID_TOKEN)
+
+    def test_passwords_are_hashed_at_the_nodes_own_priority(self) -> None:
+        def ticks_at_low_priority() -> int:
+            # Counted after the thread's name, the fields are: its time in user mode at 11, and its niceness at 16.
+            stats = pathlib.Path(f"/proc/{self.n1.pid}/task").glob("*/stat")
+            threads = [path.read_text().rpartition(")")[2].split() for path in stats]
+            return sum(int(fields[11]) for fields in threads if int(fields[16]) > os.nice(0))
+
+        self.root.UserAdd(name="costly", hashedPassword=etcd_users.COSTLY_HASH)
+        before = ticks_at_low_priority()
+        self.assertEqual(outcome(self.anonymous.Authenticate, name="costly", password="wrong"), LOGIN_FAILED)
+        self.assertLess(ticks_at_low_priority() - before, os.sysconf("SC_CLK_TCK") / 5)
+
     def test_only_the_users_own_password_logs_in(self):
         self.root.UserAdd(name="hashed", hashedPassword=etcd_users.CHEAP_HASH)
         self.assertTrue(self.anonymous.Authenticate(name="hashed", password=etcd_users.CHEAP_PASSWORD).token)
@@ -59,7 +100,8 @@ class PasswordTest(AuthCase):
 
     def test_a_login_writes_nothing(self):
         def first_and_second_login_write_nothing():
-            self.root.UserChangePassword(name="pg1", hashedPassword=etcd_users.CHEAP_HASH)
+            for password_hash in (etcd_users.COSTLY_HASH, etcd_users.CHEAP_HASH):  # the node forgets earlier logins
+                self.root.UserChangePassword(name="pg1", hashedPassword=password_hash)
             before = self.n1.metric("troupe_log_entries_total")
             for _ in range(2):
                 self.anonymous.Authenticate(name="pg1", password=etcd_users.CHEAP_PASSWORD)
@@ -147,7 +189,7 @@ class StreamTest(AuthCase):
         renewals.send(ID=7)
         self.assertEqual(next(renewals).TTL, 600)
 
-    def test_streams_and_waiting_calls_end_when_their_user_loses_a_range(self):
+    def test_watches_and_waiting_calls_end_when_their_user_loses_their_range(self):
         pg2 = etcd_users.add_tenant(self.root, "pg2", READ=b"/pg1/")
         self.root.Campaign(name=b"/pg1/e")
         watch, observer = self.pg1.watch(key=b"/pg1/a"), self.pg1.Observe(name=b"/pg1/e")
@@ -155,17 +197,125 @@ class StreamTest(AuthCase):
         next(observer)
         self.root.await_count(2)
         self.root.RoleRevokePermission(role="pg1", **etcd_users.prefix(b"/pg1/"))
-        for call in (watch.__next__, observer.__next__, waiter.result):
-            self.assertEqual(outcome(call), etcd_users.RANGE_LOST)
+        self.assertEqual(etcd_users.refusal_of_watch(watch), DENIED)
+        for call in (observer.__next__, waiter.result):
+            self.assertEqual(outcome(call), DENIED)
         self.root.await_count(1)
         self.root.Put(key=b"/pg1/a")
         self.assertEqual(next(unaffected).events[0].kv.key, b"/pg1/a")
 
-    def test_anonymous_streams_end_when_authentication_is_enabled(self):
+    def test_the_loss_of_a_range_cancels_only_its_watches_and_the_stream_goes_on(self) -> None:
+        etcd_users.grant(self.root, "pg1", READWRITE=b"/old/")
+        stream, renewals = self.pg1.watch(key=b"/pg1/a"), self.pg1.LeaseKeepAlive()
+        stream.send(create_request={"key": b"/old/a", "watch_id": 7})
+        self.assertFalse(next(stream).canceled)
+        own, lost = (self.pg1.LeaseGrant(TTL=600).ID for _ in range(2))
+        self.pg1.Put(key=b"/old/leased", lease=lost)
+
+        self.root.RoleRevokePermission(role="pg1", **etcd_users.prefix(b"/old/"))
+        cancelled = next(stream)
+        self.assertEqual(
+            (cancelled.watch_id, cancelled.created, cancelled.canceled, cancelled.cancel_reason),
+            (7, False, True, etcd_users.WATCH_DENIED),
+        )
+        for key in (b"/old/a", b"/pg1/a"):
+            self.root.Put(key=key)
+        self.assertEqual([event.kv.key for event in next(stream).events], [b"/pg1/a"])
+        renewals.send(ID=own)
+        self.assertEqual(next(renewals).TTL, 600)
+        renewals.send(ID=lost)
+        self.assertEqual(outcome(renewals.__next__), DENIED)
+
+    def test_a_watch_that_is_catching_up_gets_whole_responses_and_then_only_its_cancellation(self) -> None:
+        etcd_users.grant(self.root, "pg1", READ=b"/old/")
+        first = self.root.Put(key=b"/old/a").header.revision
+        for _ in range(30):
+            self.root.Put(key=b"/old/a", value=bytes(1 << 20))
+        stream, witness = self.pg1.watch(key=b"/old/a", start_revision=first), self.pg1.watch(key=b"/old/b")
+        self.root.RoleRevokePermission(role="pg1", **etcd_users.prefix(b"/old/"))
+        self.assertEqual(etcd_users.refusal_of_watch(witness), DENIED)
+        forbidden = self.root.Put(key=b"/old/a").header.revision
+
+        revisions = []
+        while not (response := next(stream)).canceled:
+            revisions += [event.kv.mod_revision for event in response.events]
+        self.assertEqual(revisions, list(range(first, forbidden))[: len(revisions)])
+        self.assertEqual(response.cancel_reason, etcd_users.WATCH_DENIED)
+        stream.send(create_request={"key": b"/pg1/a"})
+        self.assertTrue(next(stream).created)
+
+    def test_a_lock_and_an_observer_outlast_the_loss_of_another_range(self) -> None:
+        etcd_users.grant(self.root, "pg1", READWRITE=b"/old/")
+        leader = self.root.Campaign(name=b"/pg1/e").leader
+        waiter, observer = self.pg1.Lock(name=b"/pg1/e", future=True), self.pg1.Observe(name=b"/pg1/e")
+        witness = self.pg1.watch(key=b"/old/a")
+        next(observer)
+        self.root.await_count(2)
+        self.root.RoleRevokePermission(role="pg1", **etcd_users.prefix(b"/old/"))
+        self.assertEqual(etcd_users.refusal_of_watch(witness), DENIED)
+        self.root.Resign(leader=leader)
+        self.assertEqual(next(observer).kv.key, waiter.result().key)
+
+    def test_enabling_authentication_tells_anonymous_streams_to_open_again(self) -> None:
         self.root.AuthDisable()
-        watch = self.anonymous.watch(**etcd_api.ALL_KEYS)
+        self.anonymous.Lock(name=b"job")
+        waiter, renewals = self.anonymous.Lock(name=b"job", future=True), self.anonymous.LeaseKeepAlive()
+        watches = [each.watch(key=b"a") for each in (self.anonymous, self.anonymous.with_token("of the old etcd"))]
+        self.anonymous.await_count(2)
         self.anonymous.AuthEnable()
-        self.assertEqual(outcome(watch.__next__), NO_USER)
+        for call in (waiter.result, renewals.__next__, *(watch.__next__ for watch in watches)):
+            self.assertEqual(outcome(call), etcd_users.LOGIN_NEEDED)
+
+    def test_without_a_valid_login_each_watch_is_created_and_cancelled(self) -> None:
+        self.root.UserChangePassword(name="pg1", password="new")
+        for client, expected in [(self.pg1, INVALID_TOKEN), (self.anonymous, NO_USER)]:
+            stream = client.Watch()
+            for _ in range(2):
+                stream.send(create_request={"key": b"/pg1/a"})
+                response = next(stream)
+                self.assertEqual((response.created, response.canceled, response.watch_id), (True, True, -1))
+                self.assertEqual(etcd_users.WATCH_REFUSALS[response.cancel_reason], expected)
+        self.root.AuthDisable()
+        stream.send(create_request={"key": b"/pg1/a"})
+        self.assertEqual(outcome(stream.__next__)[0], "UNAVAILABLE")
+
+    def test_streams_without_a_login_are_few_and_small(self) -> None:
+        large = self.anonymous.Watch()
+        large.send(create_request={"key": bytes(4 << 10)})
+        self.assertIn("at most 2048 bytes", outcome(large.__next__)[1])
+
+        oldest, watch = self.anonymous.Watch(), self.pg1.watch(key=b"/pg1/a")
+        oldest.send(create_request={"key": b"a"})
+        self.assertEqual(etcd_users.refusal_of_watch(oldest), NO_USER)
+        # Unlike a Stream, these need no thread each.
+        open_stream = self.anonymous.channel.unary_stream("/etcdserverpb.Watch/Watch")
+        request = etcd_api.pb.WatchRequest(create_request={"key": b"a"}).SerializeToString()
+        for stream in [open_stream(request, timeout=node.DEADLINE) for _ in range(1024)]:
+            self.addCleanup(stream.cancel)
+        self.assertEqual(outcome(oldest.__next__)[0], "UNAVAILABLE")
+        self.pg1.Put(key=b"/pg1/a")
+        self.assertEqual(next(watch).events[0].kv.key, b"/pg1/a")
+
+
+class HeaderTest(AuthCase):
+    def test_the_token_outranks_an_authorization_header_in_either_order(self) -> None:
+        pg1, root = (etcd_users.token_of(self.anonymous, name) for name in ("pg1", "root"))
+        for other in [("authorization", "Bearer of another service"), ("authorization", root), ("token", root)]:
+            orders = [[("token", pg1), other]] + ([[other, ("token", pg1)]] if other[0] != "token" else [])
+            for metadata in orders:
+                outcomes = [outcome(self.anonymous.Put, key=key, metadata=metadata) for key in (b"/pg1/a", b"/pg2/a")]
+                self.assertEqual(outcomes, [OK, DENIED], metadata)
+
+    def test_the_gateway_reads_grpc_metadata_headers_in_the_same_order(self) -> None:
+        pg1, root = (etcd_users.token_of(self.anonymous, name) for name in ("pg1", "root"))
+        for headers in [
+            {"Grpc-Metadata-Token": pg1},
+            {"Grpc-Metadata-Authorization": pg1},
+            {"Grpc-Metadata-Token": pg1, "Authorization": root},
+        ]:
+            requests = [("/v3/kv/put", "POST", json.dumps({"key": b64(key)})) for key in (b"/pg1/a", b"/pg2/a")]
+            codes = [https_client.plain(self.n1.etcd_address, *request, **headers)[0] for request in requests]
+            self.assertEqual(codes, [200, 403], headers)
 
 
 class LimitTest(AuthCase):
@@ -215,7 +365,7 @@ class LimitTest(AuthCase):
 
 class ToolTest(AuthCase):
     def test_the_cli_lists_and_removes_users_and_roles(self):
-        self.assertIn("pg1\tdefault/pg1\t0\tdefault", troupe(self.n1, "auth", "user", "list"))
+        self.assertIn("pg1\tdefault/pg1\t1\tdefault", troupe(self.n1, "auth", "user", "list"))
         self.assertIn("default/pg1\treadwrite /pg1/ /pg10\n", troupe(self.n1, "auth", "role", "list"))
 
         def listed(kind):
@@ -316,8 +466,16 @@ class UpgradeTest(node.NodeTest):
         etcd = etcd_api.connect(self, n1)
         node.wait_until("the port serves", lambda: outcome(etcd.Put, key=b"a") == OK)
         etcd.RoleAdd(name="pg1")
-        etcd_users.enable_auth(etcd)
+        root = etcd_users.enable_auth(etcd)
         self.assertEqual(outcome(etcd.Put, key=b"a"), NO_USER)
+
+        # Release 0.7 would not know the token that follows a revoked one.
+        token = etcd_users.token_of(etcd, "root")
+        troupe(n1, "auth", "token", "revoke", token, check=False)
+        self.assertEqual(outcome(root.Put, key=b"a"), OK)
+        troupe(n1, "upgrade", "finalize")
+        troupe(n1, "auth", "token", "revoke", token)
+        self.assertEqual(outcome(root.Put, key=b"a"), INVALID_TOKEN)
 
 
 if __name__ == "__main__":

@@ -15,9 +15,10 @@ intended differences:
 - etcd may store a duplicate if a role has two permissions with the same key. Troupe replaces by `key` and `range_end`,
   and sorts by them.
 - A token stays valid across AuthDisable and AuthEnable, as long as the password does.
-- A stream ends when its user loses a range.
+- A watch is cancelled when its user loses its range.
+- Setting the same password again keeps its token.
 - Troupe checks the login before it looks at a request. etcd first refuses a malformed one, and answers an empty Txn.
-- Without a valid login, Troupe ends a watch's stream. etcd cancels the watch, with the same code and text.
+- Without a valid login, the refusal of a watch has no revision in Troupe.
 - Troupe refuses a revoked token even while authentication is disabled.
 - For an empty range, a user needs only its first key in Troupe.
 """

@@ -156,11 +156,13 @@ class PasswordTest(AuthTest):
         self.add_tenant(root, "pg1", "--new-user-password=secret")
         self.assert_confined(root, pg1, "pg1")
 
-        # Installers set the same password at each run, which revokes the token of a running watch.
+        # A watch outlasts the same password, which installers set at each run, and the revocation of its token.
         watch = self.spawn(*pg1.words("watch /pg1/w --rev=1"))
         root.run("put /pg1/w before")
         watch.await_output("before")
         root.run("user passwd pg1 --interactive=false", stdin="secret\n")
+        token_id = self.admin(self.nodes[0], "auth", "token", "list", "pg1").split()[0]
+        self.admin(self.nodes[0], "auth", "token", "revoke", token_id)
         self.nodes[0].await_log("audit denial: .*Watch/Watch")
         root.run("put /pg1/w after")
         watch.await_output("after")
@@ -187,6 +189,7 @@ class CertificateTest(AuthTest):
             "--etcd-tls-cert=" + server.path,
             "--etcd-tls-key=" + server.key_path,
             "--etcd-tls-ca=" + self.old_ca.path,
+            "--etcd-client-cert-auth",
         ]
 
     def user(self, name):

@@ -22,9 +22,15 @@ USER_NOT_FOUND = ("FAILED_PRECONDITION", "etcdserver: user name not found")
 ROLE_NOT_FOUND = ("FAILED_PRECONDITION", "etcdserver: role name not found")
 TOO_MANY_REQUESTS = ("RESOURCE_EXHAUSTED", "etcdserver: too many requests")
 CANNOT_DISABLE = ("FAILED_PRECONDITION", "etcdserver: authentication cannot be disabled while the nodes require TLS")
-RANGE_LOST = ("UNAVAILABLE", "etcdserver: the user has lost a permission; open the stream again")
+LOGIN_NEEDED = ("UNAVAILABLE", "etcdserver: this stream now needs a login; open it again")
 LOGIN_REVOKED = ("UNAVAILABLE", "etcdserver: the token of this password is revoked; log in again")
 WATCH_DENIED = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
+# The outcome that each reason for a cancelled watch stands for.
+WATCH_REFUSALS = {
+    WATCH_DENIED: DENIED,
+    "rpc error: code = InvalidArgument desc = etcdserver: user name is empty": NO_USER,
+    "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token": INVALID_TOKEN,
+}
 
 # Values for the field hashedPassword. Checking a password takes about 1 ms with the first, and 1 s with the second.
 CHEAP_PASSWORD = "cheap-password"
@@ -39,6 +45,13 @@ def outcome(call, **fields):
     except grpc.RpcError as error:
         return error.code().name, error.details()
     return OK
+
+
+def refusal_of_watch(stream):
+    """The outcome for which the next response of the stream cancels a watch."""
+    response = next(stream)
+    assert response.canceled, response
+    return WATCH_REFUSALS[response.cancel_reason]
 
 
 def prefix(key):

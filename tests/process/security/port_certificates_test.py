@@ -121,7 +121,7 @@ class ClientCaTest(PortCase):
         self.assertEqual(self.n1.members(), {"n1": "ALIVE"})
 
     def test_with_the_nodes_tls_the_ca_opens_only_etcds_port(self):
-        self.start_n1(*self.install_port("etcd", ca=self.old_ca), node_tls=True)
+        self.start_n1(*self.install_port("etcd", ca=self.old_ca), "--etcd-client-cert-auth", node_tls=True)
         self.troupe("auth", "user", "add", "operator", "--role=admin")
         token = self.troupe("auth", "token", "create", "operator").strip()
         operator = self.etcd(self.old_ca.issue("host")).with_token(token)
@@ -135,7 +135,7 @@ class ClientCaTest(PortCase):
         self.assert_cannot_join("does not trust the CA of this")
 
     def test_without_the_nodes_tls_any_certificate_of_the_ca_suffices_until_authentication_is_enabled(self):
-        self.start_n1(*self.install_port("etcd", ca=self.old_ca))
+        self.start_n1(*self.install_port("etcd", ca=self.old_ca), "--etcd-client-cert-auth")
         host = self.etcd(self.old_ca.issue("host"))
         host.Put(key=b"a")
         self.assertEqual(host.MemberList().members[0].clientURLs, ["https://" + self.n1.etcd_address])
@@ -145,6 +145,30 @@ class ClientCaTest(PortCase):
         self.assert_names_only_users_without_native_roles(self.etcd(self.old_ca.issue("root")))
         self.assert_certificate_required(etcd_users.token_of(host, "root"))
         self.assert_cannot_join("it does not use TLS")
+
+    def test_by_default_a_certificates_name_is_no_login(self) -> None:
+        self.start_n1(*self.install_port("etcd", ca=self.old_ca))
+        certificate = self.old_ca.issue("root")
+        named_root, stranger = self.etcd(certificate), self.etcd(self.old_ca.issue("stranger"))
+        etcd_users.enable_auth(named_root)
+        for client in (named_root, stranger):
+            self.assertEqual([outcome(client.Put, key=b"a"), outcome(client.UserList)], [etcd_users.NO_USER] * 2)
+            etcd_users.log_in(client, "root").Put(key=b"a")
+        context = self.context(self.issuer, certificate)
+        self.assertEqual(self.https(self.n1.etcd_address, context, "/v3/auth/user/list", "POST", "{}")[0], 400)
+        self.await_log(self.n1, "audit denial: .*--etcd-client-cert-auth")
+
+    def test_an_ignored_name_does_not_lead_from_its_keyspace_to_the_default_one(self) -> None:
+        flags = self.install_port("etcd", ca=self.old_ca)
+        self.start_n1(*flags)
+        self.troupe("keyspace", "create", "blue")
+        self.troupe("auth", "user", "add", "app", "--keyspace=blue")
+        app, host = self.old_ca.issue("app"), self.old_ca.issue("host")
+        self.assert_refused(grpc.StatusCode.UNAUTHENTICATED, self.etcd(app).Put, key=b"a", says="--etcd-client-cert-auth")
+        self.n1.stop()
+        self.start_n1(*flags, "--etcd-client-cert-auth")
+        node.wait_until("the port serves", lambda: outcome(self.etcd(app).Put, key=b"a") == OK)
+        self.assertEqual(self.etcd(host).items(), {})
 
 
 class RevocationTest(PortCase):

@@ -59,7 +59,8 @@ class WatchersCase(ProgramsTest):
         return etcd_users.log_in(self.anonymous, "root")
 
     def start_watchers(self, *languages: str) -> dict[str, Program]:
-        watchers = {each: self.spawn(*WATCHERS[each], self.address, "app", password_of("app"), KEY) for each in languages}
+        arguments = (self.address, "app", password_of("app"), KEY)
+        watchers = {language: self.spawn(*WATCHERS[language], *arguments) for language in languages}
         self.await_delivery(watchers, "the start")
         return watchers
 

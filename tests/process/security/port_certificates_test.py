@@ -164,7 +164,8 @@ class ClientCaTest(PortCase):
         self.troupe("keyspace", "create", "blue")
         self.troupe("auth", "user", "add", "app", "--keyspace=blue")
         app, host = self.old_ca.issue("app"), self.old_ca.issue("host")
-        self.assert_refused(grpc.StatusCode.UNAUTHENTICATED, self.etcd(app).Put, key=b"a", says="--etcd-client-cert-auth")
+        refused = grpc.StatusCode.UNAUTHENTICATED
+        self.assert_refused(refused, self.etcd(app).Put, key=b"a", says="--etcd-client-cert-auth")
         self.n1.stop()
         self.start_n1(*flags, "--etcd-client-cert-auth")
         node.wait_until("the port serves", lambda: outcome(self.etcd(app).Put, key=b"a") == OK)

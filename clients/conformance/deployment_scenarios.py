@@ -44,6 +44,16 @@ class DeploymentTest(HostingScenario):
             self.assertEqual(self.ask_all("add", 1), [2] * len(ACTORS))
             self.assertEqual(self.ask_all("label", ""), ["kept"] * len(ACTORS))
 
+    def test_an_old_worker_does_not_erase_a_field_that_has_the_same_schema_version(self) -> None:
+        for old, new in self.placements():
+            leaving = self.host(new, extended=True)
+            self.ask_all("label", "kept")
+            self.host(old)
+            self.host(new, extended=True)
+            leaving.close()
+            self.assertEqual(self.ask_all("add", 1), [1] * len(ACTORS))
+            self.assertEqual(self.ask_all("label", ""), ["kept"] * len(ACTORS))
+
     def test_a_queued_message_waits_for_a_worker_with_its_method_while_asks_pass(self) -> None:
         once = {"max_attempts": 1}
         self.host(self.peer, schema_version=2, extended=True).close()
@@ -58,12 +68,12 @@ class DeploymentTest(HostingScenario):
 
     def test_an_instance_that_has_missed_a_turn_runs_no_other(self) -> None:
         for old, new in self.placements():
-            first = self.host(old, hooks=True)
+            first = self.host(old, hooks=True, typed=True)
             self.ask_all("add", 1)
-            second = self.host(new, extended=True)
-            self.ask_all("label", "moved")
+            second = self.host(new, extended=True, typed=True)
+            self.ask_all("mail", {"to": "ada", "urgent": True})
             second.close()
-            self.assertEqual(self.ask_all("add", 1), [2] * len(ACTORS))
+            self.assertEqual(self.ask_all("add", 1), [12] * len(ACTORS))
             first.close()
             events = first.events_so_far()
             for actor in map(self.actor, ACTORS):

@@ -19,12 +19,13 @@ const maxInboxCapacity = 1024
 type ActorType[S any] struct {
 	// Name is the part before the colon in "counter:42".
 	Name string
-	// Durable stores the state as JSON, so only exported fields last. Otherwise it lives in the worker's memory.
+	// Durable stores the state as JSON, so a turn fails if it sets an unexported field that is not tagged json:"-".
+	// Otherwise the state lives in the worker's memory.
 	Durable bool
 	// Initial makes the state of a new actor. The default is the zero value.
 	Initial func() S
-	// SchemaVersion is stored with the state. The default is 1. Raise it when S gets a field: a worker erases the
-	// fields that it does not know, but is never given a state with a higher version than its own.
+	// SchemaVersion is stored with the state. The default is 1. A worker is never given a state with a higher version
+	// than its own, and refuses one with a field that S lacks. To remove or rename a field, raise it and set Migrate.
 	SchemaVersion uint32
 	// Migrate converts state of an older version. Without it, that is decoded as it is. An error suspends the actor.
 	Migrate func(version uint32, state json.RawMessage) (S, error)

@@ -110,3 +110,25 @@ func TestOldStateIsMigratedOrSuspendsTheActor(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestStateWithAnUnknownFieldIsLeftToAnotherWorker(t *testing.T) {
+	const state = `{"N":1,"Label":"kept"}`
+	actorType := tallyType(true)
+	for _, actorType.SchemaVersion = range []uint32{1, 2} {
+		got := invoke(actorType.newInstance(), state, "add 1")
+		if !strings.Contains(got.StateError, `"Label"`) || !strings.Contains(got.StateError, "Migrate") || len(got.Turns) > 0 {
+			t.Error(got)
+		}
+	}
+	nested := &ActorType[map[string][]tally]{Name: "tally", Durable: true}
+	if got := invoke(nested.newInstance(), `{"a":[`+state+`]}`, "add 1"); got.StateError == "" {
+		t.Error(got)
+	}
+	actorType.Migrate = func(_ uint32, old json.RawMessage) (state tally, err error) {
+		err = json.Unmarshal(old, &state)
+		return state, err
+	}
+	if got := invoke(actorType.newInstance(), state, "add 1"); got.Turns[0].StateJson != `{"N":2}` {
+		t.Error(got)
+	}
+}

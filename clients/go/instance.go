@@ -56,7 +56,7 @@ func (i *typedInstance[S]) load(invocation *actorv1.Invocation) (err error) {
 // decodeState does not start from Initial, or a deleted map entry would come back.
 func decodeState[S any](text string) (*S, error) {
 	state := new(S)
-	return state, unmarshalJSON(text, state)
+	return state, jsonvalue.UnmarshalState(text, state)
 }
 
 func (i *typedInstance[S]) runTurn(ctx context.Context, invocation *actorv1.Invocation,

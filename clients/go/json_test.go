@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
 // store runs a turn that sets the state, and another that reads it from what was committed.
@@ -110,9 +112,10 @@ func TestHarmlessStateIsAccepted(t *testing.T) {
 			*sync.Mutex
 			shadowed
 			*left
-			X, cache int
-			Skipped  func() `json:"-"`
-			Times    map[time.Time]*big.Int
+			X       int
+			cache   int    `json:"-"`
+			Skipped func() `json:"-"`
+			Times   map[time.Time]*big.Int
 		}{shadowed: shadowed{math.NaN()}, cache: 1, Times: map[time.Time]*big.Int{time.Now(): big.NewInt(1)}}),
 	} {
 		if err != nil {
@@ -254,4 +257,48 @@ func TestStoredStateThatFailsTheCheckStaysUsable(t *testing.T) {
 			t.Errorf("%.30s: %v", stored, got)
 		}
 	}
+}
+
+func TestUnexportedFieldThatATurnSetsFailsTheTurn(t *testing.T) {
+	type account struct {
+		Name    string
+		balance int
+	}
+	type wrapped struct {
+		account
+		Label string
+	}
+	for want, err := range map[string]error{
+		"state.balance is unexported":      refusal(account{"ada", 1}),
+		`state["a"].balance is unexported`: refusal(map[string]account{"a": {"ada", 1}}),
+		"state[0].balance is unexported":   refusal([]wrapped{{account: account{"ada", 1}}}),
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q, got %v", want, err)
+		}
+	}
+	// The runtime of protobuf sets unexported fields of a message that it has seen.
+	message := wrapperspb.String("a")
+	proto.Size(message)
+	for i, err := range []error{refusal(account{Name: "ada"}), refusal(message), refusal(indexed{[]int{1}, 1})} {
+		if err != nil {
+			t.Errorf("%d: %v", i, err)
+		}
+	}
+	if _, err := encodeJSON("argument", account{"ada", 1}); err != nil {
+		t.Error(err)
+	}
+}
+
+// indexed restores its unexported field.
+type indexed struct {
+	Items []int
+	count int
+}
+
+func (i *indexed) UnmarshalJSON(text []byte) error {
+	type fields indexed
+	err := json.Unmarshal(text, (*fields)(i))
+	i.count = len(i.Items)
+	return err
 }

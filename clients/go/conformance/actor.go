@@ -28,7 +28,7 @@ func (c *counter) add(n int64) int64 {
 // labelled is the state in the next version of the application.
 type labelled struct {
 	counter
-	Label string `json:"label"`
+	Label string `json:"label,omitempty"`
 }
 
 // order is the argument of the methods that send a message or set a reminder.

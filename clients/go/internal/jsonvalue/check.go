@@ -120,6 +120,14 @@ func (c valueCheck) fields(v reflect.Value, levels int) *flaw {
 	if len(fields) == 0 && hasUnexportedData(v) {
 		return flawf(`is a %v, which has no exported fields; export them, or tag it json:"-"`, v.Type())
 	}
+	if c.isState {
+		for _, field := range unexportedFieldsOf(v.Type()) {
+			if value, err := v.FieldByIndexErr(field.Index); err == nil && !value.IsZero() {
+				f := flawf(`is unexported, so its value would be lost; export it, or tag it json:"-"`)
+				return f.under(".%s", field.Name)
+			}
+		}
+	}
 	for _, field := range fields {
 		value, err := v.FieldByIndexErr(field.index)
 		if err != nil || ((field.omitsZero || field.ambiguous) && value.IsZero()) {

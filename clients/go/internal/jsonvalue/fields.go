@@ -2,10 +2,13 @@ package jsonvalue
 
 import (
 	"cmp"
+	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
 	"sync"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // jsonField is a field of a struct, or of a struct embedded in it, as encoding/json sees it.
@@ -58,11 +61,7 @@ func collectFields(t reflect.Type, index []int, outer []reflect.Type) (fields []
 	for i := range t.NumField() {
 		field := t.Field(i)
 		tag := strings.Split(field.Tag.Get("json"), ",")
-		inner := field.Type
-		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
-		}
-		embedded := field.Anonymous && inner.Kind() == reflect.Struct
+		inner, embedded := embeddedStruct(field)
 		path := append(slices.Clip(index), i)
 		switch {
 		case isLeftOut(field) || (!field.IsExported() && !embedded):
@@ -73,6 +72,47 @@ func collectFields(t reflect.Type, index []int, outer []reflect.Type) (fields []
 				name: cmp.Or(tag[0], field.Name), index: path, tagged: tag[0] != "",
 				omitsZero: slices.Contains(tag[1:], "omitzero"),
 			})
+		}
+	}
+	return fields
+}
+
+// embeddedStruct gives the type of a field that embeds a struct, or a pointer to one.
+func embeddedStruct(field reflect.StructField) (reflect.Type, bool) {
+	inner := field.Type
+	if inner.Kind() == reflect.Pointer {
+		inner = inner.Elem()
+	}
+	return inner, field.Anonymous && inner.Kind() == reflect.Struct
+}
+
+var unexportedCache sync.Map
+
+// unexportedFieldsOf gives the fields of a struct, and of those that it embeds, that are lost although no tag says so.
+func unexportedFieldsOf(t reflect.Type) []reflect.StructField {
+	cached, found := unexportedCache.Load(t)
+	if !found {
+		cached, _ = unexportedCache.LoadOrStore(t, collectUnexported(t, nil, nil))
+	}
+	return cached.([]reflect.StructField)
+}
+
+func collectUnexported(t reflect.Type, index []int, outer []reflect.Type) (fields []reflect.StructField) {
+	// A type that decodes itself can restore its fields. Those of a protobuf message are its runtime's caches.
+	pointer := reflect.PointerTo(t)
+	if slices.Contains(outer, t) || pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+		pointer.Implements(reflect.TypeFor[proto.Message]()) {
+		return nil
+	}
+	for i := range t.NumField() {
+		field := t.Field(i)
+		field.Index = append(slices.Clip(index), i)
+		switch inner, embedded := embeddedStruct(field); {
+		case isLeftOut(field):
+		case embedded && !isMarshaler(reflect.PointerTo(inner)):
+			fields = append(fields, collectUnexported(inner, field.Index, append(outer, t))...)
+		case !embedded && !field.IsExported():
+			fields = append(fields, field)
 		}
 	}
 	return fields

@@ -84,7 +84,25 @@ func Decode(name, text string, target any) error {
 
 // Unmarshal makes the numbers in an `any` json.Number, which keeps 64 bits.
 func Unmarshal(text string, target any) error {
+	return decodeAll(json.NewDecoder(strings.NewReader(text)), target)
+}
+
+// UnmarshalState refuses a field that the state's type lacks, because the next write would erase it.
+func UnmarshalState(text string, state any) error {
 	decoder := json.NewDecoder(strings.NewReader(text))
+	// A workflow's state may have members that only the SDK of another language uses.
+	if !IsPrechecked(state) {
+		decoder.DisallowUnknownFields()
+	}
+	err := decodeAll(decoder, state)
+	// encoding/json has no type for this error.
+	if err != nil && strings.HasPrefix(err.Error(), "json: unknown field") {
+		return fmt.Errorf("%w; run a worker that has the field, or remove it with a higher SchemaVersion and Migrate", err)
+	}
+	return err
+}
+
+func decodeAll(decoder *json.Decoder, target any) error {
 	decoder.UseNumber()
 	if err := decoder.Decode(target); err != nil {
 		return err

@@ -60,6 +60,24 @@ class SecurityTest(Scenario, tls_cluster.TlsTest):
             driver.call("connect")
             driver.call("set", key=self.key, value=b"v")
 
+    @needs("environment")
+    def test_endpoints_from_code_get_the_ca_of_the_variable_and_no_identity(self) -> None:
+        secure = self.start_tls_node("--shards=1", *SDK.node_flags())
+        token = self.add_user(secure, "bob", "--admin")
+        driver = self.launch(TROUPE_TLS_CA=self.cert_file("ca.crt"), TROUPE_TOKEN=token)
+        driver.call("connect", endpoints=[SDK.endpoint(secure)], token=token)
+        driver.call("set", key=self.key, value=b"v")
+        driver.call("connect", endpoints=[SDK.endpoint(secure)])
+        self.assert_fails(driver.send("set", key=self.key, value=b"v"), "UNAUTHENTICATED")
+
+    @needs("environment")
+    def test_nothing_is_sent_in_plaintext_while_the_variable_names_a_ca(self) -> None:
+        driver = self.launch(TROUPE_TLS_CA=self.cert_file("ca.crt"))
+        driver.call("connect", endpoints=self.cluster.endpoints(0))
+        write = driver.send("set", key=self.key, value=b"v", timeout_ms=2000)
+        self.assertIn("TROUPE_TLS_CA", self.assert_fails(write, "UNAVAILABLE", "DEADLINE_EXCEEDED")["message"])
+        self.assertFalse(self.sdk.call("get", key=self.key)["found"])
+
     def test_certificates_and_tokens_identify_the_caller(self):
         secure = self.start_tls_node("--shards=1", *SDK.node_flags())
         ca = self.cert_file("ca.crt")

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+
+	"troupe.invalid/troupe.git/clients/go/internal/tap"
 )
 
 // Config describes a cluster. The zero value takes it from the environment.
@@ -20,11 +22,12 @@ type Config struct {
 	//
 	// Without any, the client reads the CLI's variables: TROUPE_ENDPOINT, TROUPE_ENDPOINTS_ONLY, TROUPE_TLS_CA,
 	// TROUPE_TLS_CERT, TROUPE_TLS_KEY, TROUPE_TOKEN_FILE and TROUPE_TOKEN. Fields that are set take precedence.
+	// With endpoints, it reads only TROUPE_TLS_CA.
 	Endpoints []string
 	// EndpointsOnly keeps the client from connecting to other addresses that the nodes advertise. Without it, such an
 	// address is used once the node there has shown that it belongs to the endpoints' cluster.
 	EndpointsOnly bool
-	// TLS is nil for plaintext. See LoadTLS.
+	// TLS comes from LoadTLS. If it is nil, the client uses the CA in TROUPE_TLS_CA, or else plaintext.
 	TLS *tls.Config
 	// Token is a bearer token. It needs TLS.
 	Token string
@@ -42,11 +45,20 @@ type Config struct {
 }
 
 // complete checks the configuration, and fills in the environment and the defaults.
-func (c *Config) complete() error {
-	if len(c.Endpoints) == 0 {
-		if err := c.readEnvironment(); err != nil {
-			return err
+func (c *Config) complete() (err error) {
+	switch ca := os.Getenv("TROUPE_TLS_CA"); {
+	case c.TLS == tap.Plaintext:
+		c.TLS = nil
+	case len(c.Endpoints) == 0:
+		err = c.readEnvironment()
+	case c.TLS == nil && ca != "":
+		// These endpoints may belong to another cluster than the variables do, so they get no identity from there.
+		if c.TLS, err = LoadTLS(ca, "", ""); err != nil {
+			err = fmt.Errorf("%w; correct or unset TROUPE_TLS_CA", err)
 		}
+	}
+	if err != nil {
+		return err
 	}
 	switch {
 	case c.hasToken() && c.TLS == nil:

@@ -3,7 +3,9 @@ package troupe
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -111,7 +113,11 @@ type currentTLS struct {
 
 func (c currentTLS) ClientHandshake(ctx context.Context, authority string,
 	conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return credentials.NewTLS(c.source.refresh().tls).ClientHandshake(ctx, authority, conn)
+	secure, info, err := credentials.NewTLS(c.source.refresh().tls).ClientHandshake(ctx, authority, conn)
+	if err != nil && os.Getenv("TROUPE_TLS_CA") != "" {
+		err = fmt.Errorf("%w; if the node has no TLS, unset TROUPE_TLS_CA", err)
+	}
+	return secure, info, err
 }
 
 func (c currentTLS) Clone() credentials.TransportCredentials { return c }

@@ -222,6 +222,7 @@ func TestEnvironmentIsReadUnlessOverridden(t *testing.T) {
 	t.Setenv("TROUPE_TOKEN_FILE", n.path("token"))
 	expect(Config{}, "old")
 	expect(Config{Token: "explicit"}, "explicit")
+	expect(Config{Endpoints: []string{n.endpoint}, Token: "explicit"}, "explicit")
 	expect(Config{TLS: must(LoadTLS(n.path("ca"), n.path("cert"), n.path("key")))}, "certificate")
 	expect(Config{TLS: must(LoadTLS(n.path("ca"), "", ""))}, "old")
 	t.Setenv("TROUPE_TOKEN_FILE", n.path("hunter2"))

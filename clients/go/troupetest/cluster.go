@@ -95,7 +95,7 @@ func newLogger(t testing.TB) *slog.Logger {
 func connect(t testing.TB, endpoint string, logger *slog.Logger, settle func()) connection {
 	t.Helper()
 	client, err := troupe.New(troupe.Config{
-		Endpoints: []string{endpoint}, EndpointsOnly: true, Logger: logger,
+		Endpoints: []string{endpoint}, EndpointsOnly: true, TLS: tap.Plaintext, Logger: logger,
 	})
 	check(t, err)
 	t.Cleanup(func() { client.Close() })

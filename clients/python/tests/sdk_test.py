@@ -441,7 +441,8 @@ class SettingsTest(unittest.TestCase):
         self.assertEqual(used(token="own"), (b"CA", "Bearer own"))
         own = self.file("own", "own")
         self.assertEqual(used(tls=troupe.Tls(own, own, own)), (b"own", None))
-        self.assertEqual(used("a:1"), (None, None))
+        self.assertEqual(used("a:1"), (b"CA", None))
+        self.assertEqual(used("a:1", tls=troupe.Tls(own)), (b"own", None))
 
 
 class LeaseTest(ScriptedNode):

@@ -35,8 +35,9 @@ class AsyncClient(KeyValue):
 
     `endpoints` are HOST:PORT addresses, as a list or joined by commas. It starts at a random one, or with
     `spread=False` at the first. Without endpoints, it uses $TROUPE_ENDPOINT, or else 127.0.0.1:7101, and the CLI's
-    variables for TLS and tokens. `timeout` is the default for each call, including its retries. `name` is the address
-    for direct messages, and appears in listings. A duration is a number of seconds or a timedelta.
+    variables for TLS and tokens. With endpoints, it reads only $TROUPE_TLS_CA, unless it is given `tls`. `timeout` is
+    the default for each call, including its retries. `name` is the address for direct messages, and appears in
+    listings. A duration is a number of seconds or a timedelta.
 
     Key requests go to the leader of their shard, at the address that it advertises. With `endpoints_only`, the client
     connects only to its endpoints. Without endpoints, $TROUPE_ENDPOINTS_ONLY can set that too.
@@ -61,7 +62,7 @@ class AsyncClient(KeyValue):
             endpoints_only = endpoints_only or os.environ.get("TROUPE_ENDPOINTS_ONLY") in ("true", "1")
             credentials = Credentials.from_environment(tls, token, token_file)
         else:
-            credentials = Credentials(tls, token, token_file)
+            credentials = Credentials.for_given_endpoints(tls, token, token_file)
         super().__init__(Connection(endpoints, credentials, to_seconds(timeout, "timeout"), spread), endpoints_only)
         self._name = name
         self._publisher = _pubsub.Publisher(self._connection)

@@ -308,7 +308,7 @@ class Connection:
             if error.code == Code.UNAVAILABLE and old and link is self._current.get(node):
                 self._replace(node)
             cause = f"no node answers at {', '.join(self.endpoints)} ({self.endpoints[node]}: {error.message})"
-            raise UnavailableError(cause) from None
+            raise UnavailableError(cause + self.credentials.hint) from None
         except BaseException:
             self.release(link)
             raise

@@ -30,6 +30,10 @@ class Tls:
     key: FileName | None = None
 
 
+# As a client's `tls`, this makes it ignore $TROUPE_TLS_CA. It is for the test kit's own node.
+PLAINTEXT = Tls()
+
+
 def _read(path: Path | None) -> bytes | None:
     if path is None:
         return None
@@ -90,6 +94,18 @@ class Credentials:
         if tls is None and (ca or cert or key):
             tls = Tls(ca, cert, key)
         return cls(tls, token, token_file)
+
+    @classmethod
+    def for_given_endpoints(cls, tls: Tls | None, token: str | None, token_file: FileName | None) -> Self:
+        """Takes only the CA from the CLI's variables, whose certificate and token may be for another cluster."""
+        if tls is None and (ca := os.environ.get("TROUPE_TLS_CA")):
+            tls = Tls(ca)
+        return cls(None if tls is PLAINTEXT else tls, token, token_file)
+
+    @property
+    def hint(self) -> str:
+        """Ends the error of a failed connection, since the program's code may not show why it uses TLS."""
+        return "; if the nodes have no TLS, unset TROUPE_TLS_CA" if self.pem and os.environ.get("TROUPE_TLS_CA") else ""
 
     @property
     def identity(self) -> object:

@@ -31,9 +31,16 @@ export interface CredentialOptions {
 const MAX_FILE_BYTES = 4 << 20;
 const PEM_CERTIFICATE = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]*(?:-----END [^-]*-----)?/g;
 
+const variable = (name: string) => process.env[`TROUPE_${name}`] || undefined;
+
+/** Takes only the CA from the CLI's variables, whose certificate and token may be for another cluster. */
+export function withCaVariable({ tls, token, tokenFile }: CredentialOptions): CredentialOptions {
+  const caFile = (tls?.ca ?? tls?.caFile) === undefined ? variable("TLS_CA") : undefined;
+  return { tls: caFile === undefined ? tls : { ...tls, caFile }, token, tokenFile };
+}
+
 /** Fills in what the options leave out from the CLI's variables. */
 export function withEnvironment({ tls, token, tokenFile }: CredentialOptions): CredentialOptions {
-  const variable = (name: string) => process.env[`TROUPE_${name}`] || undefined;
   const files = {
     ...((tls?.ca ?? tls?.caFile) === undefined && { caFile: variable("TLS_CA") }),
     ...((tls?.cert ?? tls?.certFile) === undefined && { certFile: variable("TLS_CERT") }),
@@ -166,6 +173,11 @@ export class Credentials {
     );
     this.token = tokenIn(this.tokenFile.contents);
     if (tls !== undefined || this.token !== undefined) this.takeCertificates();
+  }
+
+  /** Ends the error of a failed connection, since the program's code may not show why it uses TLS. */
+  get hint(): string {
+    return this.certificates && variable("TLS_CA") ? "; if the node has no TLS, unset TROUPE_TLS_CA" : "";
   }
 
   /** Reads the files again, unless that has happened within `maxAgeMs`. */

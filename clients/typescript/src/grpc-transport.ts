@@ -85,7 +85,7 @@ export class GrpcTransport implements Transport {
       if (!(error instanceof RpcError)) throw error;
       if (this.channel.connected && error.code !== "DEADLINE_EXCEEDED") return;
       credentials.refresh(REFRESH_AFTER_FAILURE_MS);
-      throw new RpcError("UNAVAILABLE", `cannot connect to ${this.endpoint}: ${error.message}`);
+      throw new RpcError("UNAVAILABLE", `cannot connect to ${this.endpoint}: ${error.message}${credentials.hint}`);
     }
   }
 

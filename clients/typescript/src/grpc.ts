@@ -7,7 +7,7 @@ import { keepChainsIn } from "./call-chain.js";
 import type { KeyRouter } from "./caller.js";
 import { type Client, type ClientOptions, newClient, settingsOf } from "./client.js";
 import { ClusterBinding } from "./cluster-binding.js";
-import { type CredentialOptions, Credentials, withEnvironment } from "./credentials.js";
+import { type CredentialOptions, Credentials, withCaVariable, withEnvironment } from "./credentials.js";
 import { type EndpointOptions, listEndpoints } from "./endpoints.js";
 import { invalid } from "./errors.js";
 import { GrpcTransport } from "./grpc-transport.js";
@@ -18,7 +18,8 @@ import type { Transport } from "./transport.js";
 export interface ConnectOptions extends ClientOptions, CredentialOptions, EndpointOptions {
   /**
    * The `host:port` of one or more nodes; commas separate them. Without this option, they come from TROUPE_ENDPOINT,
-   * and the credentials that other options leave out from the CLI's other variables.
+   * and the credentials that other options leave out from the CLI's other variables. With it, only TROUPE_TLS_CA
+   * is read.
    */
   endpoints?: string | readonly string[];
   /**
@@ -32,7 +33,8 @@ const DEFAULT_ENDPOINT = "127.0.0.1:7101";
 
 /** Makes a client. Connections are opened on first use. */
 export function connect(options: ConnectOptions = {}): Client {
-  const transports = transportsOf(options);
+  const credentials = options.endpoints === undefined ? withEnvironment(options) : withCaVariable(options);
+  const transports = transportsOf(options, credentials);
   const routes = new RouteTable(transports, isEndpointsOnly(options), settingsOf(options).log);
   return clientOver(transports, options, new Router(routes));
 }
@@ -42,9 +44,8 @@ export function clientOver(transports: readonly Transport[], options: ClientOpti
   return newClient(transports, options, processName(), router);
 }
 
-export function transportsOf(options: ConnectOptions): GrpcTransport[] {
+export function transportsOf(options: ConnectOptions, given: CredentialOptions = options): GrpcTransport[] {
   const { endpoints = process.env.TROUPE_ENDPOINT || DEFAULT_ENDPOINT } = options;
-  const given = options.endpoints === undefined ? withEnvironment(options) : options;
   const { log } = settingsOf(options);
   const credentials = new Credentials(given, log);
   const addresses = listEndpoints(endpoints, options).map(addressOf);

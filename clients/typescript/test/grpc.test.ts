@@ -148,7 +148,7 @@ test("a new CA is used after a failed handshake", async (t) => {
   assert.throws(() => connect({ endpoints, tokenFile: "secret" }), /^(?!.*secret).*cannot read tokenFile/);
 });
 
-test("without endpoints, the CLI's variables apply, unless an option is given", async (t) => {
+test("the CLI's variables apply unless an option is given, and with endpoints only the CA does", async (t) => {
   const { endpoints, callers } = await serve(t, serverTls());
   const variables = { TROUPE_ENDPOINT: `${endpoints}, http://${endpoints}`, TROUPE_TLS_CA: file("node.crt") };
   const before = process.env;
@@ -158,7 +158,11 @@ test("without endpoints, the CLI's variables apply, unless an option is given", 
   await open(t, { token: "option" }).kv.set("k", "v");
   assert.deepEqual(callers, ["Bearer variable", "Bearer option"]);
   for (const tls of [{ cert: "own" }, { certFile: "own" }]) assert.equal(withEnvironment({ tls }).token, undefined);
-  await open(t, { endpoints: (await serve(t)).endpoints }).kv.set("k", "v");
+  await open(t, { endpoints, token: "own" }).kv.set("k", "v");
+  await open(t, { endpoints }).kv.set("k", "v");
+  assert.equal(callers.filter((caller) => caller === "Bearer variable").length, 1);
+  const plain = open(t, { endpoints: (await serve(t)).endpoints });
+  await assert.rejects(plain.kv.set("k", "v", { timeoutMs: 2000 }), /unset TROUPE_TLS_CA/);
 });
 
 test("clients spread over their endpoints, unless they keep the order", async (t) => {

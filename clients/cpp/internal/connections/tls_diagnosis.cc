@@ -133,8 +133,8 @@ class HandshakeProbe {
     }
     if (*first_byte_ != SSL3_RT_HANDSHAKE && *first_byte_ != SSL3_RT_ALERT) {
       return TlsProblem{
-          "the node does not speak TLS; connect without a CA, certificate or token, or start the node with "
-          "--tls-cert, --tls-key and --tls-ca"};
+          "the node does not speak TLS; connect without a CA (also in TROUPE_TLS_CA), certificate or token, or "
+          "start the node with --tls-cert, --tls-key and --tls-ca"};
     }
     const int alert = ERR_GET_REASON(ERR_peek_error()) - SSL_AD_REASON_OFFSET;
     if (alert > 0 && alert <= UINT8_MAX) return TlsProblem{DescribeAlert(alert)};

@@ -23,9 +23,11 @@ final class TroupeClient {
   ///
   /// [caFile], [certFile], [keyFile] and [tokenFile] are read again when they change. Instead, [tls] can have the
   /// trusted CAs and the client certificate. A [token] implies TLS, so that it is never sent in the clear. [serverName]
-  /// is the name to expect in the nodes' certificates, instead of the endpoint's host.
+  /// is the name to expect in the nodes' certificates, instead of the endpoint's host. Without [tls] and [caFile], the
+  /// CA comes from `TROUPE_TLS_CA` if that is set.
   ///
-  /// [timeout] is the deadline of calls that set none. By default, [log] writes to stderr.
+  /// [timeout] is the deadline of calls that set none. By default, [log] writes to stderr. [environment] replaces that
+  /// of the process.
   ///
   /// A browser takes no files, [tls] or [serverName], and logs to its console.
   factory TroupeClient(
@@ -40,10 +42,13 @@ final class TroupeClient {
     String? serverName,
     Duration timeout = _defaultTimeout,
     Log log = logToStderr,
+    Map<String, String>? environment,
   }) {
     if (isBrowser && (tls ?? serverName) != null) {
       invalid('a browser uses its own certificates; remove tls and serverName, and use wss:// URLs');
     }
+    // The certificate and the token in the variables may be for another cluster than these endpoints.
+    if (tls == null) caFile ??= _variable(environment, 'TLS_CA');
     final files = (ca: caFile, cert: certFile, key: keyFile, token: tokenFile);
     final credentials = Credentials(tls: tls, token: token, files: files, log: guarded(log));
     final cluster = ClusterBinding(guarded(log));
@@ -77,10 +82,7 @@ final class TroupeClient {
     Duration timeout = _defaultTimeout,
     Log log = logToStderr,
   }) {
-    String? variable(String name) {
-      final value = (environment ?? processEnvironment)['TROUPE_$name'];
-      return value == '' ? null : value;
-    }
+    String? variable(String name) => _variable(environment, name);
 
     // A token would replace the identity of the caller's certificate, and a SecurityContext may have one.
     if (token == null && certFile == null && tls == null) {
@@ -88,7 +90,6 @@ final class TroupeClient {
       if (tokenFile == null) token = variable('TOKEN')?.trim();
     }
     if (tls == null) {
-      caFile ??= variable('TLS_CA');
       certFile ??= variable('TLS_CERT');
       keyFile ??= variable('TLS_KEY');
     }
@@ -104,7 +105,13 @@ final class TroupeClient {
       serverName: serverName,
       timeout: timeout,
       log: log,
+      environment: environment,
     );
+  }
+
+  static String? _variable(Map<String, String>? environment, String name) {
+    final value = (environment ?? processEnvironment)['TROUPE_$name'];
+    return value == '' ? null : value;
   }
 
   TroupeClient._(this._caller)

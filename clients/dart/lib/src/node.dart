@@ -68,7 +68,10 @@ final class Node {
     } on Failure {
       rethrow;
     } on Exception catch (error) {
-      throw Failure.unsent("cannot connect to $uri, which must be a node's --http address: $error");
+      // The program's code may not show why it uses TLS.
+      final named = identity.tls != null && processEnvironment.containsKey('TROUPE_TLS_CA');
+      final hint = named ? '; if the node has no TLS, unset TROUPE_TLS_CA' : '';
+      throw Failure.unsent("cannot connect to $uri, which must be a node's --http address: $error$hint");
     } finally {
       attempt.cancel();
       if (connection == null) channel.destroy();
@@ -87,7 +90,9 @@ Uri _parse(String given, {required bool secure}) {
       uri.port > 65535) {
     invalid('the endpoint "$endpoint" must be host:port, or a ws:// or wss:// URL');
   }
-  if (secure && uri.isScheme('ws')) invalid('a token and TLS options need wss://, but the endpoint is "$endpoint"');
+  if (secure && uri.isScheme('ws')) {
+    invalid('a token and TLS options need wss://, as does TROUPE_TLS_CA, but the endpoint is "$endpoint"');
+  }
   return uri.replace(
     port: uri.hasPort ? uri.port : (uri.isScheme('wss') ? 443 : 80),
     path: uri.path.length > 1 ? uri.path : '/v1/rpc',

@@ -1,11 +1,15 @@
-// Package tap lets the test kit see the results of a worker's turns.
+// Package tap lets the test kit see the results of a worker's turns, and reach its own node.
 package tap
 
 import (
 	"context"
+	"crypto/tls"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
+
+// Plaintext, as Config.TLS, makes a client ignore TROUPE_TLS_CA, which is meant for a real cluster.
+var Plaintext = new(tls.Config)
 
 // Func gets each turn's result before the node does. It is called concurrently.
 type Func func(actor string, result *actorv1.InvocationResult_Turn)

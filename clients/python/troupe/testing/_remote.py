@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from .. import _actors, _management
 from .._connection import Connection, Rpc
+from .._credentials import PLAINTEXT
 from .._encoding import Duration, to_time
 from .._host import Host, HostStream, asker_of, serve
 from .._proto import actor_pb2
@@ -33,7 +34,7 @@ class NodeKit(Kit):
     def __init__(self, *workers: Worker, flags: Sequence[str] = (), timeout: Duration = 30.0) -> None:
         timeout = to_seconds(timeout, "timeout")
         self.node = Node(flags, timeout=timeout)
-        self.client = Client(self.node.endpoint, timeout=timeout)
+        self.client = Client(self.node.endpoint, tls=PLAINTEXT, timeout=timeout)
         super().__init__(_NodeRuntime(self.client.aio._connection), workers, timeout)
 
     def advance(self, seconds: Duration) -> None:

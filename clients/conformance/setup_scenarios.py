@@ -9,6 +9,7 @@ import node
 import tls_cluster
 from scenario import Scenario
 from sdk_profile import SDK, example, needs
+from workflow_scripts import call, signal
 
 
 class GuideTest(Scenario):
@@ -77,6 +78,24 @@ class SecurityTest(Scenario, tls_cluster.TlsTest):
         write = driver.send("set", key=self.key, value=b"v", timeout_ms=2000)
         self.assertIn("TROUPE_TLS_CA", self.assert_fails(write, "UNAVAILABLE", "DEADLINE_EXCEEDED")["message"])
         self.assertFalse(self.sdk.call("get", key=self.key)["found"])
+
+    @needs("workflows")
+    def test_the_permission_to_call_a_run_gives_its_status_and_result_but_not_its_values(self) -> None:
+        secure = self.start_tls_node("--shards=1", *SDK.node_flags())
+        admin, caller = (
+            self.start_driver([SDK.endpoint(secure)], ca=self.cert_file("ca.crt"), token=self.add_user(secure, *user))
+            for user in (("operator", "--admin"), ("bob", f"--call={self.name}:")))
+        self.open(admin, "flow_host", type=self.name, version=1)
+        run, script = {"type": self.name, "run": "a"}, {"do": [call("first"), signal("go")]}
+        caller.call("flow_start", **run, input=script)
+        node.wait_until("it waits for the signal", lambda: len(caller.call("flow_status", **run).list("log")) == 2)
+        result = caller.send("flow_result", **run)
+        caller.call("flow_signal", **run, name="go", value=1)
+        self.assertEqual(result.result()["result"], ["first", 1])
+        shown, whole = (driver.call("flow_status", **run) for driver in (caller, admin))
+        self.assertEqual((shown["status"], shown["result"], shown["log"]), ("completed", ["first", 1], whole["log"]))
+        self.assertEqual((shown["input"], whole["input"]), (None, script))
+        self.assertEqual((shown["values_withheld"], whole["values_withheld"]), (True, False))
 
     def test_certificates_and_tokens_identify_the_caller(self):
         secure = self.start_tls_node("--shards=1", *SDK.node_flags())

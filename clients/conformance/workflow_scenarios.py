@@ -366,20 +366,18 @@ class WorkflowContractTest(WorkflowScenario):
             other.call("flow_cancel", **run)
             self.assert_fails(other.send("flow_result", **run), "CANCELLED")
 
-    def test_a_client_pauses_between_its_calls_to_a_node_that_answers_before_a_commit(self) -> None:
-        def answer(version: int, **fields: Any) -> list[virtual_pb2.ActorStatus]:
-            state = {"workflow": 1, "input": {}, "started_ms": 1, "epoch": 0, "log": [], "signals": [],
-                     "of_a_later_release": 1, **fields}
-            return [virtual_pb2.ActorStatus(exists=True, idle=True, version=version, state={"json": json.dumps(state)})]
+    def test_a_client_pauses_between_its_calls_to_a_node_that_answers_before_the_end(self) -> None:
+        def answer(**fields: Any) -> list[virtual_pb2.GetRunResponse]:
+            return [virtual_pb2.GetRunResponse(run=virtual_pb2.Run(**fields))]
 
         polls = 4
-        self.enterContext(mock.patch.dict(scripted_node.REQUESTS, GetActorStatus=virtual_pb2.GetActorStatusRequest))
-        scripted, driver = self.scripted(*[answer(7, status="running")] * polls,
-                                         answer(8, status="completed", ended_ms=2, result="done"))
+        self.enterContext(mock.patch.dict(scripted_node.REQUESTS, GetRun=virtual_pb2.GetRunRequest))
+        scripted, driver = self.scripted(*[answer(status="RUNNING")] * polls,
+                                         answer(status="COMPLETED", result_json='"done"'))
         began = time.monotonic()
         self.assertEqual(driver.call("flow_result", type=self.name, run="a")["result"], "done")
         self.assertGreater(time.monotonic() - began, 0.05)
-        self.assertEqual([request.after_version for request in scripted.requests[1:]], [7] * polls)
+        self.assertEqual([request.wait_ms > 0 for request in scripted.requests], [True] * (polls + 1))
 
     @staticmethod
     def pick(state: Fields, *names: str) -> dict[str, Any]:

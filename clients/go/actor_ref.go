@@ -96,17 +96,26 @@ func (a ActorRef) Status(ctx context.Context) (ActorStatus, error) { return a.st
 // WaitIdle returns the status once the actor has no work left, which also holds if it has failed or was deleted. It
 // outlasts outages, and waits until ctx ends.
 func (a ActorRef) WaitIdle(ctx context.Context) (ActorStatus, error) {
+	read := func(ctx context.Context, wait time.Duration) (ActorStatus, error) { return a.status(ctx, wait, nil) }
+	return longPoll(ctx, a.client, read, func(status ActorStatus) bool { return status.Idle })
+}
+
+// longPoll repeats a call that waits in the node, until its answer is final or ctx ends.
+func longPoll[T any](ctx context.Context, c *Client, read func(context.Context, time.Duration) (T, error),
+	isFinal func(T) bool) (none T, _ error) {
 	for pauses := (retryBackoff{}); ; {
-		status, err := a.poll(ctx, statusPoll, nil)
+		pollCtx, cancel := c.pollContext(ctx, statusPoll)
+		answer, err := read(pollCtx, statusPoll)
+		cancel()
 		switch {
-		case status.Idle:
-			return status, nil
+		case err == nil && isFinal(answer):
+			return answer, nil
 		case ctx.Err() != nil:
-			return ActorStatus{}, interrupted(ctx)
+			return none, interrupted(ctx)
 		case err == nil:
 			pauses = retryBackoff{}
 		case !isOutageOrOverload(err):
-			return ActorStatus{}, err
+			return none, err
 		}
 		sleep(ctx, pauses.next(0)) // Near the deadline, a node answers without waiting.
 	}
@@ -118,7 +127,9 @@ func (a ActorRef) WaitUntil(ctx context.Context, condition func(ActorStatus) boo
 	var seen *uint64
 	var wait time.Duration
 	for pauses := (retryBackoff{}); ; {
-		status, err := a.poll(ctx, wait, seen)
+		pollCtx, cancel := a.client.pollContext(ctx, wait)
+		status, err := a.status(pollCtx, wait, seen)
+		cancel()
 		switch {
 		case err == nil && condition(status):
 			return status, nil
@@ -134,11 +145,9 @@ func (a ActorRef) WaitUntil(ctx context.Context, condition func(ActorStatus) boo
 	}
 }
 
-// poll gives the call the time for its wait, besides the usual timeout.
-func (a ActorRef) poll(ctx context.Context, wait time.Duration, afterVersion *uint64) (ActorStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, wait+max(a.client.timeout, time.Until(a.client.deadline(ctx))))
-	defer cancel()
-	return a.status(ctx, wait, afterVersion)
+// pollContext gives a call the time for its wait, besides the usual timeout.
+func (c *Client) pollContext(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, wait+max(c.timeout, time.Until(c.deadline(ctx))))
 }
 
 func (a ActorRef) status(ctx context.Context, wait time.Duration, afterVersion *uint64) (ActorStatus, error) {

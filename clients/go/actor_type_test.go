@@ -46,9 +46,10 @@ func invoke(i instance, state string, turns ...string) *actorv1.InvocationResult
 	for turns := invocation.Turns; len(result.Turns) < len(turns); {
 		invocation.Turns = turns[len(result.Turns):]
 		run := &invocationRun{invocation: invocation, logger: slog.New(slog.DiscardHandler)}
+		run.sendPartial = func(partial *actorv1.InvocationResult) { result.Turns = append(result.Turns, partial.Turns...) }
 		run.run(context.Background(), i)
 		proto.Merge(result, run.finalResult())
-		for _, turn := range run.unsent {
+		for _, turn := range result.Turns {
 			if turn.StateJson != "" || turn.DeletesState {
 				invocation.StateJson = turn.StateJson
 			}

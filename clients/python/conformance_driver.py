@@ -413,7 +413,7 @@ def workflow_status(status: troupe.WorkflowStatus) -> Json:
     def entries(log: list[troupe.LogEntry]) -> list[Json]:
         return [{"kind": each.kind, "name": each.name} for each in log]
 
-    fields = {name: getattr(status, name) for name in ("status", "input", "result")}
+    fields = {name: getattr(status, name) for name in ("status", "input", "result", "values_withheld")}
     failure = {"failure": describe(status.error)} if status.error else {}
     return fields | failure | {"log": entries(status.log), "waiting": entries(status.waiting)}
 

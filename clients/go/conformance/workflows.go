@@ -238,7 +238,7 @@ func callWorkflow(ctx context.Context, client *troupe.Client, c command) (object
 	case "flow_status":
 		status, err := run.Status(ctx)
 		reply := object{
-			"status": status.Phase, "input": status.Input, "result": status.Result,
+			"status": status.Phase, "input": status.Input, "result": status.Result, "values_withheld": status.ValuesWithheld,
 			"log": describeEntries(status.Log), "waiting": describeEntries(status.Waiting),
 		}
 		if status.Err != nil {

@@ -1,15 +1,20 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 	"unicode/utf8"
 
+	"google.golang.org/genproto/googleapis/rpc/code"
 	"google.golang.org/grpc/codes"
 
 	troupe "troupe.invalid/troupe.git/clients/go"
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/runs"
 )
 
 // Run is a client's handle of one run, which any language may have started or may host.
@@ -61,21 +66,14 @@ func (r Run[Input, Result]) Cancel(ctx context.Context) error {
 // The error of a failed run has its code, and matches troupe.ErrApplication. That of a cancelled run is ErrCancelled.
 // troupe.ErrNotFound means that the run was never started or signalled, or has been deleted.
 func (r Run[Input, Result]) Result(ctx context.Context) (none Result, _ error) {
-	var s *state
-	var readErr error
-	_, err := r.Actor().WaitUntil(ctx, func(actor troupe.ActorStatus) bool {
-		s, readErr = r.stateOf(actor)
-		return readErr != nil || s.Phase.Finished()
-	})
-	switch {
-	case err != nil:
+	response, err := runs.ReaderOf(r.Actor()).Await(ctx)
+	if err != nil {
 		return none, err
-	case readErr != nil:
-		return none, readErr
-	case s.Phase != Completed:
-		return none, s.err()
 	}
-	return decodeStored[Result](r.actor, "result", s.Result)
+	if err := errorOfRun(response.Run); err != nil {
+		return none, err
+	}
+	return decodeStored[Result](r.actor, "result", response.Run.ResultJson)
 }
 
 // Status describes a run.
@@ -95,6 +93,9 @@ type Status[Input, Result any] struct {
 	// LastError says why the run cannot go on, such as a bug in the function. Otherwise it is the error of the newest
 	// signal that was refused, or empty.
 	LastError string
+	// ValuesWithheld means that the client lacks the permission "inspect". So Input and the entries' results are zero,
+	// and the entries' errors and LastError lack their details.
+	ValuesWithheld bool
 }
 
 // Entry is one call, wait, sleep or change marker of a run.
@@ -112,62 +113,58 @@ type Entry struct {
 
 // Status needs no worker. It fails with troupe.ErrNotFound as Result does.
 func (r Run[Input, Result]) Status(ctx context.Context) (none Status[Input, Result], _ error) {
-	actor, err := r.Actor().Status(ctx)
+	response, err := runs.ReaderOf(r.Actor()).Get(ctx)
 	if err != nil {
 		return none, err
 	}
-	s, err := r.stateOf(actor)
-	if err != nil {
-		return none, err
-	}
+	run := response.GetRun()
 	status := Status[Input, Result]{
-		Phase: s.Phase, Started: timeOf(s.StartedMs), Ended: timeOf(s.EndedMs), Restarts: int(s.Epoch), Err: s.err(),
-		LastError: actor.LastError,
+		Phase: Phase(strings.ToLower(run.GetStatus().String())), Restarts: int(run.GetEpoch()),
+		Started: timeOf(run.GetStartedMs()), Ended: timeOf(run.GetEndedMs()), Err: errorOfRun(run),
+		LastError: cmp.Or(response.FunctionError, response.DeadLetterError), ValuesWithheld: response.ValuesWithheld,
 	}
-	if status.LastError == "" {
-		status.LastError = s.TurnError
-	}
-	for _, e := range s.Log {
-		described := Entry{e.Kind, e.Name, timeOf(e.UntilMs), timeOf(e.DoneMs), e.Result, e.Error.err(), e.TimedOut}
-		if status.Log = append(status.Log, described); s.Phase == Running && !e.done() {
-			status.Waiting = append(status.Waiting, described)
+	for _, wire := range run.GetEntries() {
+		e := entryOf(wire)
+		if status.Log = append(status.Log, e); status.Phase == Running && e.Done.IsZero() {
+			status.Waiting = append(status.Waiting, e)
 		}
 	}
-	if status.Input, err = decodeStored[Input](r.actor, "input", s.Input); err != nil {
+	if status.Input, err = decodeStored[Input](r.actor, "input", run.GetInputJson()); err != nil {
 		return none, err
 	}
-	if status.Result, err = decodeStored[Result](r.actor, "result", s.Result); err != nil {
+	if status.Result, err = decodeStored[Result](r.actor, "result", run.GetResultJson()); err != nil {
 		return none, err
 	}
 	return status, nil
 }
 
-func (r Run[Input, Result]) stateOf(actor troupe.ActorStatus) (*state, error) {
-	var s state
-	err := actor.Decode(&s)
-	switch isStored := actor.State != nil || err != nil; {
-	case !isStored && (!actor.Exists || actor.Idle):
-		return nil, troupe.Errorf(codes.NotFound, "there is no run %s", r.actor)
-	case !isStored: // Its first message has not been handled yet.
-		s = newState()
-	case err == nil:
-		err = s.checkFormat()
+func entryOf(wire *actorv1.Run_Entry) Entry {
+	e := Entry{
+		Kind: Kind(strings.ToLower(wire.Kind.String())), Name: wire.Name, Until: timeOf(wire.UntilMs),
+		Done: timeOf(wire.DoneMs), Err: errorOf(wire.Error), TimedOut: wire.TimedOut,
 	}
-	if err != nil {
-		return nil, troupe.Errorf(codes.FailedPrecondition, "%s is not a workflow's run: %v", r.actor, err)
+	if wire.ResultJson != "" {
+		e.Result = json.RawMessage(wire.ResultJson)
 	}
-	return &s, nil
+	return e
 }
 
-func (s *state) err() error {
-	if s.Phase == Cancelled {
+func errorOfRun(run *actorv1.Run) error {
+	if run.GetStatus() == actorv1.Run_CANCELLED {
 		return ErrCancelled
 	}
-	return s.Error.err()
+	return errorOf(run.GetError())
 }
 
-func decodeStored[T any](actor, name string, text json.RawMessage) (T, error) {
-	value, err := decode[T](name, text)
+func errorOf(wire *actorv1.Run_Error) error {
+	if wire == nil {
+		return nil
+	}
+	return (&failure{Code: code.Code(wire.Code).String(), Message: wire.Message}).err()
+}
+
+func decodeStored[T any](actor, name, text string) (T, error) {
+	value, err := decode[T](name, json.RawMessage(text))
 	if err != nil {
 		return value, fmt.Errorf("troupe: the %s of %s does not fit a %T: %w", name, actor, value, err)
 	}

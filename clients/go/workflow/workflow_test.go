@@ -262,5 +262,5 @@ func TestAnotherActorIsNoRun(t *testing.T) {
 	f := &fixture{T: t, Local: troupetest.InProcess(t, other)}
 	f.equal(f.Client().Ask(t.Context(), "order:1", "add", nil, nil), nil)
 	_, err := order.Run(f.Client(), "1").Result(t.Context())
-	f.expectError(err, codes.FailedPrecondition, "not a workflow's run")
+	f.expectError(err, codes.FailedPrecondition, "not the run of a workflow")
 }

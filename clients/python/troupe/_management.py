@@ -4,7 +4,7 @@ import asyncio
 import dataclasses
 import datetime
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ._connection import Connection, Rpc, time_left
@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     S = typing_extensions.TypeVar("S", default=Any)
 else:
     S = TypeVar("S")
+R = TypeVar("R")
 
 _SERVICE = "/troupe.actor.v1.VirtualActorService/"
 _STATUS = Rpc(_SERVICE + "GetActorStatus", pb.ActorStatus)
@@ -135,52 +136,40 @@ def _status(wire: pb.ActorStatus, shape: Shape) -> ActorStatus:
     )
 
 
-async def poll(
-    connection: Connection, actor: str, wait: float, timeout: Duration | None, after_version: int | None = None
-) -> pb.ActorStatus:
-    request = pb.GetActorStatusRequest(
-        actor=to_text(actor, "the actor's name"), wait_ms=to_millis(wait or None), after_version=after_version
-    )
+async def _poll(connection: Connection, actor: str, wait: float, timeout: Duration | None) -> pb.ActorStatus:
+    request = pb.GetActorStatusRequest(actor=to_text(actor, "the actor's name"), wait_ms=to_millis(wait or None))
     return await connection.call(_STATUS, request, timeout, hold=wait)
 
 
 async def status(connection: Connection, actor: str, shape: Shape, timeout: Duration | None) -> ActorStatus:
-    return _status(await poll(connection, actor, 0, timeout), shape)
+    return _status(await _poll(connection, actor, 0, timeout), shape)
 
 
 async def wait_idle(connection: Connection, actor: str, shape: Shape, timeout: Duration | None) -> ActorStatus:
     def obstacle(wire: pb.ActorStatus) -> str:
         return "" if wire.idle else wire.last_error or "it still has work"
 
-    return _status(await wait_for(connection, actor, "idle", obstacle, timeout), shape)
+    return _status(await wait_for(connection, actor, "idle", _poll, obstacle, timeout), shape)
 
 
 async def wait_for(
     connection: Connection,
     actor: str,
     goal: str,
-    obstacle: Callable[[pb.ActorStatus], str],
+    poll: Callable[[Connection, str, float, float], Awaitable[R]],
+    obstacle: Callable[[R], str],
     timeout: Duration | None,
-    *,
-    at_each_commit: bool = False,
-) -> pb.ActorStatus:
-    """Returns the first status for which `obstacle` is empty. A node answers at idleness, or else `at_each_commit`."""
+) -> R:
+    """Repeats a long poll, which takes the time to wait and a timeout, until `obstacle` is empty for its answer."""
     budget = connection.budget(timeout)
     deadline, margin = time.monotonic() + budget, min(_ANSWER_TIME, budget / 5)
     backoff, cause = pauses(1), "no node has answered"
-    version: int | None = None
     while (left := deadline - time.monotonic()) > margin:
-        # The wait for a commit needs a version, which the first call only fetches.
-        wait = 0 if at_each_commit and version is None else min(left - margin, _LONG_POLL)
         next_poll = time.monotonic() + next(backoff)
         try:
-            wire = await poll(connection, actor, wait, min(left, _MAX_POLL_TIMEOUT), version)
+            wire = await poll(connection, actor, min(left - margin, _LONG_POLL), min(left, _MAX_POLL_TIMEOUT))
             if not (cause := obstacle(wire)):
                 return wire
-            # A node may answer early with the same version, so only a new version skips the pause.
-            if at_each_commit and wire.version != version:
-                version, backoff = wire.version, pauses(1)
-                continue
         except (UnavailableError, DeadlineExceededError, OverloadedError) as error:
             cause = str(error)
         await asyncio.sleep(min(next_poll, deadline) - time.monotonic())

@@ -10,7 +10,7 @@ from ._flow import signal_name
 from ._management import S
 from ._shapes import shape_of
 from ._workflow_state import to_stored
-from ._workflow_status import WorkflowStatus, read_result, read_status, why_unfinished
+from ._workflow_status import WorkflowStatus, get_run, read_result, read_status, why_unfinished
 from .errors import InvalidArgumentError
 
 
@@ -64,7 +64,7 @@ class AsyncWorkflowRun(Generic[S]):
 
     async def status(self, *, timeout: Duration | None = None) -> WorkflowStatus[S]:
         """The run's committed progress. It needs no worker. Raises NotFoundError if there is no such run."""
-        return read_status(await _management.poll(self._connection, self._name, 0, timeout), self._result_shape)
+        return read_status(await get_run(self._connection, self._name, 0, timeout), self._result_shape)
 
     async def result(self, timeout: Duration | None = None) -> S:
         """Waits for the run to finish, and returns its result or raises its error, whose `reason` is "APPLICATION".
@@ -72,8 +72,6 @@ class AsyncWorkflowRun(Generic[S]):
         It waits through outages, and raises DeadlineExceededError after `timeout`, which may be `math.inf`. It raises
         NotFoundError if there is no such run.
         """
-        wire = await _management.wait_for(
-            self._connection, self._name, "finished", why_unfinished, timeout, at_each_commit=True
-        )
+        wire = await _management.wait_for(self._connection, self._name, "finished", get_run, why_unfinished, timeout)
         result: S = read_result(wire, self._result_shape)
         return result

@@ -1,4 +1,4 @@
-"""The stored state of a workflow's run, which all SDKs and the CLI read. docs/internals/workflows.md defines it."""
+"""The stored state of a workflow's run, which the node reads too. docs/internals/workflows.md defines it."""
 
 import json
 from typing import Any, Literal, NotRequired, TypedDict

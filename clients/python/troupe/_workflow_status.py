@@ -3,14 +3,17 @@
 import dataclasses
 import datetime
 import json
-from typing import Any, Generic
+from typing import Any, Generic, cast
 
-from ._encoding import to_time
+from ._connection import Connection, Rpc
+from ._encoding import Duration, to_millis, to_time
 from ._management import S
 from ._proto import virtual_pb2 as pb
 from ._shapes import Shape
-from ._workflow_state import FINISHED, FORMAT, Entry, Kind, RunState, Status, error_from, label_of, unfinished
-from .errors import FailedPreconditionError, NotFoundError, TroupeError
+from ._workflow_state import FINISHED, Kind, Status, label_of
+from .errors import TroupeError, WorkflowCancelledError, error_for
+
+_GET_RUN = Rpc("/troupe.actor.v1.VirtualActorService/GetRun", pb.GetRunResponse)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,69 +50,80 @@ class WorkflowStatus(Generic[S]):
     error: TroupeError | None
     # Why its next turn cannot succeed, such as a bug in the function, or else the error of its newest dead letter.
     last_error: str
+    # The client lacks the permission `inspect`. So `input` and the entries' results are None, and the entries' errors
+    # and `last_error` lack their details.
+    values_withheld: bool = False
 
 
-def read_status(wire: pb.ActorStatus, shape: Shape) -> WorkflowStatus:
-    state = _state_of(wire)
-    status = state["status"]
-    log = [_entry(each) for each in state.get("log", ())]
+async def get_run(connection: Connection, actor: str, wait: float, timeout: Duration | None) -> pb.GetRunResponse:
+    """The node answers when the run has finished, or else after `wait` seconds."""
+    request = pb.GetRunRequest(actor=actor, wait_ms=to_millis(wait or None))
+    return await connection.call(_GET_RUN, request, timeout, hold=wait)
+
+
+def read_status(wire: pb.GetRunResponse, shape: Shape) -> WorkflowStatus:
+    run = wire.run
+    log = [_entry(each) for each in run.entries]
     return WorkflowStatus(
-        status=status,
-        input=state.get("input"),
-        started=_time(state.get("started_ms")),
-        ended=_time(state.get("ended_ms")),
+        status=_status_of(run),
+        input=_value(run.input_json),
+        started=_time(run.started_ms),
+        ended=_time(run.ended_ms),
         log=log,
-        waiting=[each for each in log if each.done is None and status == "running"],
-        result=shape.decode_message(state.get("result"), f"{wire.actor}: result") if status == "completed" else None,
-        error=error_from(state["error"], is_cancellation=status == "cancelled") if "error" in state else None,
-        last_error=wire.last_error or state.get("turn_error", ""),
+        waiting=[each for each in log if each.done is None and run.status == pb.Run.RUNNING],
+        result=read_result(wire, shape) if run.status == pb.Run.COMPLETED else None,
+        error=_error_of(run),
+        last_error=wire.function_error or wire.dead_letter_error,
+        values_withheld=wire.values_withheld,
     )
 
 
-def read_result(wire: pb.ActorStatus, shape: Shape) -> Any:
+def read_result(wire: pb.GetRunResponse, shape: Shape) -> Any:
     """For a finished run."""
-    status = read_status(wire, shape)
-    if status.error:
-        raise status.error
-    return status.result
+    if error := _error_of(wire.run):
+        raise error
+    return shape.decode_message(_value(wire.run.result_json), f"{wire.run.actor}: result")
 
 
-def why_unfinished(wire: pb.ActorStatus) -> str:
+def why_unfinished(wire: pb.GetRunResponse) -> str:
     """Empty for a finished run."""
-    state = _state_of(wire)
-    if state["status"] in FINISHED:
+    if _status_of(wire.run) in FINISHED:
         return ""
-    # With an empty inbox, the last error is that of a dead letter, which holds up nothing.
-    if failure := (wire.queued and wire.last_error) or state.get("turn_error"):
-        return str(failure)
-    if waiting := unfinished(state):
-        return f"it waits for {label_of(waiting[0])}"
-    return "it has not been started" if state["status"] == "pending" else "it is running"
+    if wire.function_error:
+        return str(wire.function_error)
+    if awaited := next((_entry(each) for each in wire.run.entries if not each.done_ms), None):
+        return f"it waits for {label_of({'kind': awaited.kind, 'name': awaited.name})}"
+    return "it has not been started" if wire.run.status == pb.Run.PENDING else "it is running"
 
 
-def _state_of(wire: pb.ActorStatus) -> RunState:
-    if not wire.state.json and not wire.state.protobuf:
-        # A start or a signal may be waiting for a worker.
-        if wire.queued or wire.running:
-            return {"status": "pending"}
-        raise NotFoundError(f"there is no run {wire.actor}: it was never started, or has been deleted")
-    state: RunState = json.loads(wire.state.json or "null")
-    if not isinstance(state, dict) or state.get("workflow") != FORMAT:
-        raise FailedPreconditionError(f"{wire.actor} is not a workflow's run in a format that this SDK reads")
-    return state
+def _status_of(run: pb.Run) -> Status:
+    return cast(Status, pb.Run.Status.Name(run.status).lower())
 
 
-def _entry(entry: Entry) -> LogEntry:
+def _error_of(wire: pb.Run | pb.Run.Entry) -> TroupeError | None:
+    if isinstance(wire, pb.Run) and wire.status == pb.Run.CANCELLED:
+        return WorkflowCancelledError(wire.error.message, reason="APPLICATION")
+    return error_for(wire.error.code, wire.error.message, "APPLICATION") if wire.HasField("error") else None
+
+
+def _entry(entry: pb.Run.Entry) -> LogEntry:
+    # A later release may have further kinds.
+    kind = entry.kind if entry.kind in pb.Run.Entry.Kind.values() else pb.Run.Entry.KIND_UNSPECIFIED
     return LogEntry(
-        kind=entry["kind"],
-        name=entry.get("name", ""),
-        until=_time(entry.get("until_ms")),
-        done=_time(entry.get("done_ms")),
-        result=entry.get("result"),
-        error=error_from(entry["error"]) if "error" in entry else None,
-        timed_out=entry.get("timed_out", False),
+        kind=cast(Kind, pb.Run.Entry.Kind.Name(kind).lower()),
+        name=entry.name,
+        until=_time(entry.until_ms),
+        done=_time(entry.done_ms),
+        result=_value(entry.result_json),
+        error=_error_of(entry),
+        timed_out=entry.timed_out,
     )
 
 
-def _time(millis: int | None) -> datetime.datetime | None:
-    return None if millis is None else to_time(millis)
+def _value(text: str) -> Any:
+    return json.loads(text) if text else None
+
+
+def _time(millis: int) -> datetime.datetime | None:
+    # 0 stands for no time, so the test kit reports the time 0 as -1.
+    return to_time(max(millis, 0)) if millis else None

@@ -336,10 +336,11 @@ const handlers: Record<string, Handler> = {
   flow_cancel: (c, options) => runOf(c).cancel(options),
   flow_result: async (c, options) => ({ result: await runOf(c).result(options) }),
   async flow_status(c, options) {
-    const { status, input = null, result = null, error, log, waitingFor } = await runOf(c).status(options);
+    const { status, input = null, result = null, error, log, waitingFor, ...rest } = await runOf(c).status(options);
     const brief = ({ kind, name }: troupe.RunEntry) => ({ kind, name });
     const failure = error && { code: error.code, message: error.message };
-    return { status, input, result, failure, log: log.map(brief), waiting: waitingFor.map(brief) };
+    const values_withheld = rest.valuesWithheld ?? false;
+    return { status, input, result, values_withheld, failure, log: log.map(brief), waiting: waitingFor.map(brief) };
   },
 
   async publish(c, options) {

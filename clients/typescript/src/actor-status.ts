@@ -36,15 +36,9 @@ const MAX_WAIT_MS = 20_000;
 // A node that answers a wait early must not cause a busy loop.
 const MIN_INTERVAL_MS = 100;
 
-export async function getStatus(
-  caller: Caller,
-  actor: string,
-  options: CallOptions,
-  waitMs = 0,
-  afterVersion?: bigint,
-): Promise<ActorStatus> {
+export async function getStatus(caller: Caller, actor: string, options: CallOptions, waitMs = 0): Promise<ActorStatus> {
   const policy = { kind: "read", holdMs: waitMs } as const;
-  const request = { actor, waitMs, afterVersion };
+  const request = { actor, waitMs };
   const status = await caller.call(VirtualActorService.method.getActorStatus, request, options, policy);
   const { exists, version, state, idle, running, queued, attempt, lastError, deadLetterCount } = status;
   return {
@@ -65,24 +59,24 @@ export async function getStatus(
 }
 
 export function waitIdle(caller: Caller, actor: string, options: CallOptions): Promise<ActorStatus> {
-  return pollStatus(caller, actor, options, { goal: "idle", wakes: "idle", isDone: ({ idle }) => idle });
+  return longPoll(caller, actor, options, { goal: "idle", read: getStatus, isDone: ({ idle }) => idle });
 }
 
-interface Poll {
+interface Poll<Answer> {
   /** For the error at the timeout. */
   goal: string;
-  /** What makes the node answer a long poll. */
-  wakes: "idle" | "commit";
-  isDone: (status: ActorStatus) => boolean;
+  /** The node answers when the goal is reached, or else after `waitMs`. */
+  read: (caller: Caller, actor: string, options: CallOptions, waitMs: number) => Promise<Answer>;
+  isDone: (answer: Answer) => boolean;
 }
 
-/** Gives the first status that `isDone` accepts. */
-export async function pollStatus(
+/** Gives the first answer that `isDone` accepts. */
+export async function longPoll<Answer>(
   caller: Caller,
   actor: string,
   options: CallOptions,
-  poll: Poll,
-): Promise<ActorStatus> {
+  poll: Poll<Answer>,
+): Promise<Answer> {
   const timeoutMs = caller.timeoutOf(options);
   const deadline = performance.now() + timeoutMs;
   const scope = caller.scope(options.signal);
@@ -94,21 +88,17 @@ export async function pollStatus(
     scope.abort(late);
   });
   try {
-    for (let afterVersion: bigint | undefined; ;) {
+    for (;;) {
       const startedAt = performance.now();
-      // A wait for a commit needs the version from a first answer.
-      const waits = poll.wakes === "idle" || afterVersion !== undefined;
-      const waitMs = waits ? Math.min(Math.max(Math.ceil(deadline - startedAt), 1), MAX_WAIT_MS) : 0;
-      const read = (ms: number) =>
-        getStatus(caller, actor, { ...options, signal, timeoutMs: Infinity }, ms, afterVersion);
-      const status = await read(waitMs).catch((error: unknown) => {
+      const waitMs = Math.min(Math.max(Math.ceil(deadline - startedAt), 1), MAX_WAIT_MS);
+      const read = (ms: number) => poll.read(caller, actor, { ...options, signal, timeoutMs: Infinity }, ms);
+      const answer = await read(waitMs).catch((error: unknown) => {
         // Too many calls wait at this node, so this one polls instead.
-        if (afterVersion !== undefined && hasCode(error, "RESOURCE_EXHAUSTED")) return read(0);
+        if (hasCode(error, "RESOURCE_EXHAUSTED")) return read(0);
         throw error;
       });
-      if (poll.isDone(status)) return status;
-      if (poll.wakes === "commit" && status.version !== afterVersion) afterVersion = status.version;
-      else await sleep(startedAt + MIN_INTERVAL_MS - performance.now(), signal);
+      if (poll.isDone(answer)) return answer;
+      await sleep(startedAt + MIN_INTERVAL_MS - performance.now(), signal);
     }
   } catch (error) {
     throw late && signal.reason === late ? late : error;

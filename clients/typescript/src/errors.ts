@@ -156,6 +156,10 @@ export function codeOf(number: number): Code {
   return CODES[number - 1] ?? "UNKNOWN";
 }
 
+export function numberOf(code: Code): number {
+  return CODES.indexOf(code) + 1;
+}
+
 export function codeNamed(name: unknown): Code {
   return CODES.find((code) => code === name) ?? "UNKNOWN";
 }

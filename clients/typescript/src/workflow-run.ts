@@ -1,11 +1,14 @@
 // The client's handle of a workflow's run.
 import { type ActorCallOptions, ActorRef } from "./actor-ref.js";
-import { type ActorStatus, getStatus, pollStatus } from "./actor-status.js";
+import { longPoll } from "./actor-status.js";
 import type { Caller, CallOptions } from "./caller.js";
-import { TroupeError } from "./errors.js";
+import { codeOf, TroupeError } from "./errors.js";
+import { type Run_Entry, Run_Entry_Kind, type Run_Error, Run_Status } from "./gen/troupe/actor/v1/virtual_pb.js";
+import { type GetRunResponse, VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
+import { fromJson } from "./json.js";
 import type { WithArgument } from "./typed-calls.js";
 import { checkName } from "./values.js";
-import { errorOf, isFinished, isRunState, type LogEntry, MAX_NAME_BYTES, type RunState } from "./workflow-state.js";
+import { MAX_NAME_BYTES } from "./workflow-state.js";
 
 /** A step, signal, sleep or change marker that a run has come to. */
 export interface RunEntry {
@@ -37,17 +40,36 @@ export interface RunStatus<Input = unknown, Result = unknown> {
   error?: TroupeError;
   /** Why an unfinished run cannot continue, such as a bug in its function; or the error of a dead letter; or empty. */
   lastError: string;
+  /**
+   * The client lacks the permission `inspect`. So `input` and the entries' results are absent, and the entries' errors
+   * and `lastError` lack their details.
+   */
+  valuesWithheld?: true;
 }
 
-function entryOf({ kind, name = "", until_ms, done_ms, result, error, timed_out }: LogEntry): RunEntry {
+const FINISHED = [Run_Status.COMPLETED, Run_Status.FAILED, Run_Status.CANCELLED];
+
+const isFinished = ({ run }: GetRunResponse) => run !== undefined && FINISHED.includes(run.status);
+const errorOf = ({ code, message }: Run_Error) => new TroupeError(codeOf(code), message);
+const valueOf = (json = "") => fromJson(json, "state");
+/** 0 stands for no time, so the test kit reports the time 0 as -1. */
+const timeOf = (ms?: bigint) => (ms ? Math.max(Number(ms), 0) : undefined);
+/** A later release may have further values, which have no name here. */
+const nameOf = (names: Record<number, string>, value: number) => names[value]?.toLowerCase() ?? String(value);
+
+function getRun(caller: Caller, actor: string, options: CallOptions, waitMs = 0): Promise<GetRunResponse> {
+  return caller.call(VirtualActorService.method.getRun, { actor, waitMs }, options, { kind: "read", holdMs: waitMs });
+}
+
+function entryOf({ kind, name, untilMs, doneMs, resultJson, error, timedOut }: Run_Entry): RunEntry {
   return {
-    kind,
+    kind: nameOf(Run_Entry_Kind, kind) as RunEntry["kind"],
     name,
-    ...(until_ms !== undefined && { untilMs: until_ms }),
-    ...(done_ms !== undefined && { doneMs: done_ms }),
-    ...(result !== undefined && { result }),
+    ...(untilMs !== 0n && { untilMs: timeOf(untilMs) }),
+    ...(doneMs !== 0n && { doneMs: timeOf(doneMs) }),
+    ...(resultJson !== "" && { result: valueOf(resultJson) }),
     ...(error && { error: errorOf(error) }),
-    ...(timed_out && { timedOut: true }),
+    ...(timedOut && { timedOut }),
   };
 }
 
@@ -87,47 +109,33 @@ export class WorkflowRun<Input = unknown, Result = unknown> {
    * the timeout, which may be Infinity.
    */
   async result(options: CallOptions = {}): Promise<Result> {
-    const isDone = (status: ActorStatus) => {
-      const state = this.stateOf(status);
-      return state !== undefined && isFinished(state);
-    };
-    const status = await pollStatus(this.caller, this.name, options, { goal: "finished", wakes: "commit", isDone });
-    const { error, result = null } = status.state as RunState;
-    if (error) throw errorOf(error);
-    return result as Result;
+    const poll = { goal: "finished", read: getRun, isDone: isFinished };
+    const { run } = await longPoll(this.caller, this.name, options, poll);
+    if (run?.error) throw errorOf(run.error);
+    return valueOf(run?.resultJson) as Result;
   }
 
   /** Needs no worker. Throws NOT_FOUND if there is no such run. */
   async status(options: CallOptions = {}): Promise<RunStatus<Input, Result>> {
-    const actor = await getStatus(this.caller, this.name, options);
-    const state = this.stateOf(actor);
-    if (!state) return { status: "pending", log: [], waitingFor: [], lastError: actor.lastError };
-    const log = (state.log as LogEntry[] | undefined)?.map(entryOf) ?? [];
+    const response = await getRun(this.caller, this.name, options);
+    const { run, functionError, deadLetterError, valuesWithheld } = response;
+    const log = run?.entries.map(entryOf) ?? [];
     return {
-      status: state.status,
-      input: state.input as Input,
-      startedMs: state.started_ms,
-      endedMs: state.ended_ms,
+      status: nameOf(Run_Status, run?.status ?? Run_Status.PENDING) as RunStatus["status"],
+      input: valueOf(run?.inputJson) as Input,
+      startedMs: timeOf(run?.startedMs),
+      endedMs: timeOf(run?.endedMs),
       log,
-      waitingFor: isFinished(state) ? [] : log.filter(({ doneMs }) => doneMs === undefined),
-      result: state.result as Result,
-      error: state.error && errorOf(state.error),
-      lastError: actor.lastError || (state.turn_error ?? ""),
+      waitingFor: isFinished(response) ? [] : log.filter(({ doneMs }) => doneMs === undefined),
+      result: valueOf(run?.resultJson) as Result,
+      error: run?.error && errorOf(run.error),
+      lastError: functionError || deadLetterError,
+      ...(valuesWithheld && { valuesWithheld }),
     };
   }
 
   /** Removes the run, so that it stops without compensation. Steps in flight go on. False if there was no run. */
   delete(options: CallOptions = {}): Promise<boolean> {
     return this.actor.delete(options);
-  }
-
-  /** Undefined while the run's first message waits. */
-  private stateOf({ state, stateOmitted, idle }: ActorStatus): RunState | undefined {
-    if (isRunState(state)) return state;
-    if (state !== undefined || stateOmitted) {
-      throw new TroupeError("FAILED_PRECONDITION", `${this.name} is not a workflow's run that this SDK can read`);
-    }
-    if (idle) throw new TroupeError("NOT_FOUND", `the run ${this.name} has not been started, or has been deleted`);
-    return undefined;
   }
 }

@@ -1,4 +1,4 @@
-// The state of a run, which all SDKs and the CLI read, and its limits. See docs/internals/workflows.md.
+// The state of a run, which the node reads too, and its limits. See docs/internals/workflows.md.
 import { type Code, codeNamed, invalid, TroupeError } from "./errors.js";
 import { toJson } from "./json.js";
 import { byteLength, checkName } from "./values.js";

@@ -32,15 +32,14 @@ test("a wait ends at its timeout or signal, and keeps its node", async (t) => {
   assert.equal(sockets.length, 1);
 });
 
-test("a run's result waits for commits, and polls a node that answers early or has too many waits", async (t) => {
-  const run = (version: string, fields: string) => ({ version, state: { json: `{"workflow":1,${fields}}` } });
-  const running = run("3", '"status":"running"');
-  const answers = [running, running, 8, running, run("4", '"status":"completed","result":7')];
+test("a run's result waits for its end, and polls a node that answers early or has too many waits", async (t) => {
+  const running = { run: { status: "RUNNING" } };
+  const answers = [running, 8, running, { run: { status: "COMPLETED", result_json: "7" } }];
   const { client, socket } = connectTo(t, [answering(...answers)]);
   const startedAt = performance.now();
   assert.equal(await client.workflow("order", "1").result({ timeoutMs: Infinity }), 7);
   assert.ok(performance.now() - startedAt > 150);
-  assert.deepEqual(socket(0).frames.at(-1)?.message, { actor: "order:1", wait_ms: 20_000, after_version: "3" });
+  assert.deepEqual(socket(0).frames.at(-1)?.message, { actor: "order:1", wait_ms: 20_000 });
 });
 
 test("a feed names its target, and shows in the topic's description", async (t) => {

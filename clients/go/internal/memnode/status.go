@@ -9,25 +9,31 @@ import (
 
 const maxStatusDeadLetters = 10
 
-// GetActorStatus waits in real time, as handlers run in real time.
 func (s inspectService) GetActorStatus(ctx context.Context,
 	request *actorv1.GetActorStatusRequest) (*actorv1.ActorStatus, error) {
-	wait := millis(request.WaitMs)
+	return s.node.awaitStatus(ctx, request.Actor, request.WaitMs, func(status *actorv1.ActorStatus) bool {
+		if request.AfterVersion != nil {
+			return status.Version != *request.AfterVersion
+		}
+		return status.Idle
+	})
+}
+
+// awaitStatus waits in real time, as handlers run in real time.
+func (n *Node) awaitStatus(ctx context.Context, name string, waitMs uint32,
+	isOver func(*actorv1.ActorStatus) bool) (*actorv1.ActorStatus, error) {
+	wait := millis(waitMs)
 	if deadline, limited := ctx.Deadline(); limited {
 		wait = min(wait, time.Until(deadline)*4/5)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {
-		status, changed, f := s.node.status(request.Actor)
+		status, changed, f := n.status(name)
 		if f != nil {
 			return nil, f.err()
 		}
-		arrived := status.Idle
-		if request.AfterVersion != nil {
-			arrived = status.Version != *request.AfterVersion
-		}
-		if arrived || ctx.Err() != nil {
+		if isOver(status) || ctx.Err() != nil {
 			return status, nil
 		}
 		select {

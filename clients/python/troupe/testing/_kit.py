@@ -107,8 +107,7 @@ class Runtime(Protocol):
     async def state(self, actor: str) -> tuple[str, int]:
         """The stored JSON, which may be empty, and its schema version."""
 
-    async def status(self, actor: str) -> virtual_pb2.ActorStatus:
-        """It has at least the state, the number of queued messages, and why the first of them waits."""
+    async def get_run(self, actor: str) -> virtual_pb2.GetRunResponse: ...
 
     async def sent(self) -> list[Sent]: ...
 

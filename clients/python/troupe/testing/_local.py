@@ -23,6 +23,7 @@ from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, parse, sent_by, ty
 from ._limiters import Limiters
 from ._link import Link
 from ._rules import refusal
+from ._runs import report_run
 from ._stored import Message, Receipt, Result, StoredActor
 
 R = TypeVar("R")
@@ -159,14 +160,8 @@ class _LocalRuntime:
     async def state(self, actor: str) -> tuple[str, int]:
         return self._actor(actor).state, self._actor(actor).schema_version
 
-    async def status(self, actor: str) -> virtual_pb2.ActorStatus:
-        stored = self._actor(actor)
-        return virtual_pb2.ActorStatus(
-            actor=actor,
-            state=virtual_pb2.StoredPayload(json=stored.state),
-            queued=len(stored.inbox),
-            last_error=stored.inbox[0].last_error if stored.inbox else "",
-        )
+    async def get_run(self, actor: str) -> virtual_pb2.GetRunResponse:
+        return report_run(self._actor(actor))
 
     async def sent(self) -> list[Sent]:
         return list(self._sent)

@@ -14,6 +14,7 @@ from .._proto import virtual_pb2 as pb
 from .._streams import AsyncService
 from .._sync import Client
 from .._worker import Worker
+from .._workflow_status import get_run
 from ..errors import InvalidArgumentError, TroupeError
 from ._durations import to_seconds
 from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, type_of
@@ -144,8 +145,8 @@ class _NodeRuntime:
         state = (await self._describe(actor)).state
         return state.json or state.protobuf.decode(), state.schema_version
 
-    async def status(self, actor: str) -> pb.ActorStatus:
-        return await _management.poll(self._connection, actor, 0, None)
+    async def get_run(self, actor: str) -> pb.GetRunResponse:
+        return await get_run(self._connection, actor, 0, None)
 
     async def sent(self) -> list[Sent]:
         return [message for turn in self._traffic.sent.values() for message in turn]

@@ -53,5 +53,5 @@ class KitRun(Generic[S]):
         result: S = read_result(wire, self._result_shape)
         return result
 
-    def _read(self) -> pb.ActorStatus:
-        return self._kit._run(self._kit._runtime.status(self._name))
+    def _read(self) -> pb.GetRunResponse:
+        return self._kit._run(self._kit._runtime.get_run(self._name))

@@ -16,6 +16,7 @@ import { CallFailure } from "./call-failure.js";
 import { type Answer, type Ask, MemoryActor, type Surroundings } from "./memory-actor.js";
 import type { Message } from "./memory-inbox.js";
 import { MemoryLimiters } from "./memory-limiters.js";
+import { awaitRun } from "./memory-runs.js";
 import { awaitStatus, deadLettersOf } from "./memory-status.js";
 import { MemoryWorker } from "./memory-worker.js";
 import { bytesOf, checkDeclarations, checkLimit, digest, LIMITS, messageIdOf } from "./node-rules.js";
@@ -77,6 +78,9 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     }),
     route(VirtualActorService.method.getActorStatus, (request, { signal }) =>
       awaitStatus(this.actor(request.actor), request, signal),
+    ),
+    route(VirtualActorService.method.getRun, (request, { signal }) =>
+      awaitRun(this.actor(request.actor), request, signal),
     ),
     route(VirtualActorService.method.throttle, (request) => this.limiters.throttle(request, this.nowMs)),
     route(VirtualActorService.method.listDeadLetters, ({ actor, type }) => {

@@ -11,7 +11,7 @@ type Status = MessageInitShape<typeof ActorStatusSchema>;
 
 const MAX_DEAD_LETTERS = 10;
 
-const isIdle = ({ inbox, asks }: MemoryActor) => inbox.messages.length + asks.size === 0;
+export const isIdle = ({ inbox, asks }: MemoryActor) => inbox.messages.length + asks.size === 0;
 
 export function deadLettersOf({ name: actor, inbox }: MemoryActor): MessageInitShape<typeof DeadLetterInfoSchema>[] {
   return inbox.deadLetters.map(({ method, json, sender, reminder, error, sequence, failedMs }) => {
@@ -40,13 +40,13 @@ function statusOf(actor: MemoryActor): Status {
 }
 
 /** The wait counts real time, like the timeout of any call. */
-export async function awaitStatus(
+export async function awaitCondition(
   actor: MemoryActor,
-  { waitMs, afterVersion }: GetActorStatusRequest,
+  isReady: () => boolean,
+  waitMs: number,
   signal: AbortSignal,
-): Promise<Status> {
+): Promise<void> {
   if (!actor.type.durable) throw new RpcError("FAILED_PRECONDITION", `${actor.name} is not durable`);
-  const isReady = () => (afterVersion === undefined ? isIdle(actor) : actor.version !== afterVersion);
   if (waitMs > 0 && !isReady()) {
     let observer = (): void => undefined;
     const ready = new Promise<void>((resolve) => {
@@ -59,5 +59,13 @@ export async function awaitStatus(
     actor.observers.delete(observer);
   }
   if (signal.aborted) throw new RpcError("CANCELLED", "the call was cancelled");
+}
+
+export async function awaitStatus(
+  actor: MemoryActor,
+  { waitMs }: GetActorStatusRequest,
+  signal: AbortSignal,
+): Promise<Status> {
+  await awaitCondition(actor, () => isIdle(actor), waitMs, signal);
   return statusOf(actor);
 }

@@ -366,7 +366,7 @@ class JobCapacityTest(JobScenario):
 
 class JobPermissionTest(JobScenario, tls_cluster.TlsTest):
     @slow
-    def test_reading_needs_call_and_changing_needs_manage(self) -> None:
+    def test_reading_needs_inspect_and_changing_needs_manage(self) -> None:
         secure = self.start_tls_node("--shards=1", *SDK.node_flags())
 
         def user(name: str, *grants: str) -> Driver:
@@ -374,7 +374,7 @@ class JobPermissionTest(JobScenario, tls_cluster.TlsTest):
             return self.start_driver([SDK.endpoint(secure)], ca=self.cert_file("ca.crt"), token=token)
 
         self.sdk = user("operator", "--admin")
-        caller = user("caller", f"--call={self.name}", f"--host={self.name}", "--manage=other")
+        caller = user("caller", *(f"--{kind}={self.name}" for kind in ("call", "inspect", "host")), "--manage=other")
         manager = user("manager", f"--manage={self.name}", "--call=other")
         self.host(caller, retry=ONE_ATTEMPT)
         self.tell("a", "fail", 1)
@@ -390,3 +390,20 @@ class JobPermissionTest(JobScenario, tls_cluster.TlsTest):
         self.assert_absent("a")
         self.ask("b", "add", arg=1)
         self.assertTrue(self.call("actor_delete", "b")["deleted"])
+
+    def test_a_caller_without_inspect_gets_no_state_and_only_the_text_that_a_handler_chose(self) -> None:
+        secure = self.start_tls_node("--shards=1", *SDK.node_flags())
+        self.sdk, caller = (
+            self.start_driver([SDK.endpoint(secure)], ca=self.cert_file("ca.crt"), token=self.add_user(secure, *user))
+            for user in (("operator", "--admin"), ("caller", f"--call={self.name}")))
+        self.host(self.sdk)
+        self.ask("a", "add", arg=1)
+        actor = {"actor": self.actor("a")}
+        self.assert_status(caller.call("wait_idle", **actor), exists=True, idle=True)
+        denied = self.assert_fails(caller.send("dead_letters", **actor), "PERMISSION_DENIED")
+        self.assertIn("--inspect", denied["message"])
+        self.assertIn("refused", caller.send("ask", **actor, method="fail", arg=1).error()["message"])
+        crash = {"method": "run", "arg": {"crash": "throw"}}
+        self.assertRegex(caller.send("ask", **actor, **crash).error()["message"],
+                         r"internal error in message \S+; the message was delivered$")
+        self.assertNotIn("internal error", self.sdk.send("ask", **actor, **crash).error()["message"])

@@ -240,7 +240,7 @@ class OwnNodeRoutingTest(RoutingScenario, tls_cluster.TlsTest):
     @needs("credential_files")
     def test_a_stream_follows_a_rotated_token_and_ends_with_a_revoked_one(self) -> None:
         secure, token_file = self.start_tls_node("--shards=1"), os.path.join(self.directory, "token")
-        reader, writer = self.add_user(secure, "reader", "--read="), self.add_user(secure, "writer", "--admin")
+        reader, writer = self.add_user(secure, "reader", "--read=*"), self.add_user(secure, "writer", "--admin")
         replace_file(token_file, reader)
         driver = self.start_driver([secure.address], ca=self.cert_file("ca.crt"), token_file=token_file)
 

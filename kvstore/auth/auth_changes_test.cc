@@ -75,7 +75,7 @@ class AuthChangesTest : public ::testing::Test {
   }
 
   void SetUp() override {
-    ASSERT_THAT(Role("name: 'app' create: true grant {read: 'app/' write: 'app/w/' call: 'calc'}"), IsOk());
+    ASSERT_THAT(Role("name: 'app' create: true grant {read: 'app/' write: 'app/w/' call: 'calc*'}"), IsOk());
     ASSERT_THAT(User("name: 'alice' create: true grant_roles: 'app'"), IsOk());
     ASSERT_THAT(Token("user: 'alice'", 1), IsOk());
   }
@@ -98,7 +98,7 @@ TEST_F(AuthChangesTest, EachPermissionCoversOnlyItsPrefixes) {
 }
 
 TEST_F(AuthChangesTest, MessagingPrefixesAreSeparateAndMayEndInASeparator) {
-  ASSERT_THAT(Role("name: 'app' grant {publish: 'a.' subscribe: ['b.c.', 'd'] pool: 'e.' host: 'f:'}"), IsOk());
+  ASSERT_THAT(Role("name: 'app' grant {publish: 'a.' subscribe: ['b.c.', 'd*'] pool: 'e.' host: 'f:'}"), IsOk());
   const Permissions alice = Alice();
   EXPECT_TRUE(alice.CanPublish("a") && alice.CanPublish("a.1") && alice.CanUsePool("e") && alice.CanHost("f"));
   for (const char* name : {"", "a1", "b.c", "e1", "f1", "calc"}) {
@@ -114,10 +114,44 @@ TEST_F(AuthChangesTest, MessagingPrefixesAreSeparateAndMayEndInASeparator) {
   EXPECT_FALSE(Alice().CanPublish("a") || Alice().CanSubscribe("#"));
 }
 
+TEST_F(AuthChangesTest, TheGrantOfANameCoversNoNeighbour) {
+  ASSERT_THAT(Role("name: 'app' grant {read: 'n4' write: 'n4' call: 'n4' inspect: 'n4' manage: 'n4' publish: 'n4' "
+                   "subscribe: 'n4' pool: 'n4' host: 'n4'}"),
+              IsOk());
+  const Permissions alice = Alice();
+  for (const auto can : {&Permissions::CanRead, &Permissions::CanWrite, &Permissions::CanCall, &Permissions::CanInspect, &Permissions::CanManage}) {
+    for (const char* name : {"n4", "n4/", "n4/x", "n4:x"}) EXPECT_TRUE((alice.*can)(name)) << name;
+    for (const char* name : {"n", "n42", "n4.x", "n4-x", "n4_x"}) EXPECT_FALSE((alice.*can)(name)) << name;
+  }
+  for (const auto can : {&Permissions::CanReadAll, &Permissions::CanWriteAll, &Permissions::CanCallAll, &Permissions::CanInspectAll}) {
+    EXPECT_TRUE((alice.*can)("n4/"));
+    EXPECT_FALSE((alice.*can)("n4"));
+  }
+  for (const auto can : {&Permissions::CanPublish, &Permissions::CanSubscribe, &Permissions::CanUsePool}) {
+    for (const char* name : {"n4", "n4.x"}) EXPECT_TRUE((alice.*can)(name)) << name;
+    for (const char* name : {"n42", "n4-x"}) EXPECT_FALSE((alice.*can)(name)) << name;
+  }
+  EXPECT_TRUE(alice.CanSubscribe("n4.#") && alice.CanHost("n4"));
+  EXPECT_FALSE(alice.CanSubscribe("n4*") || alice.CanHost("n42"));
+}
+
+TEST_F(AuthChangesTest, AStoredPrefixKeepsItsMeaningThroughAChangeOfItsRole) {
+  internal::v1::RoleRow stored;
+  for (const char* prefix : {"", "a", "b*", "c/"}) stored.add_write(prefix);
+  stored_[kRoleKeyPrefix + std::string("app")] = stored.SerializeAsString();
+  ASSERT_THAT(Role("name: 'app' grant {write: 'd'}"), IsOk());
+  EXPECT_THAT(Alice().write, ElementsAre("*", "a*", "b**", "c/", "d"));
+  EXPECT_THAT(Rows().roles.at("app").write(), ElementsAre("", "a", "b*", "c/"));
+  EXPECT_THAT(Role("name: 'app' revoke {write: 'a'}"), FailsWith(Code::kNotFound, "with a final *"));
+  ASSERT_THAT(Role("name: 'app' revoke {write: '*'}"), IsOk());
+  EXPECT_TRUE(Alice().CanWrite("ab") && Alice().CanWrite("b*x"));
+  EXPECT_FALSE(Alice().CanWrite("bx"));
+}
+
 TEST_F(AuthChangesTest, AUserHasTheUnionOfItsRolesUntilTheyAreRevoked) {
-  ASSERT_THAT(Role("name: 'all' create: true grant {read: ['', 'app/', '']}"), IsOk());
+  ASSERT_THAT(Role("name: 'all' create: true grant {read: ['*', 'app/*', '*']}"), IsOk());
   ASSERT_THAT(User("name: 'alice' grant_roles: ['all', 'monitor', 'app']"), IsOk());
-  EXPECT_THAT(Alice().read, ElementsAre("", "app/"));
+  EXPECT_THAT(Alice().read, ElementsAre("*", "app/"));
   EXPECT_TRUE(Alice().monitor && !Alice().admin);
   ASSERT_THAT(User("name: 'alice' revoke_roles: ['all', 'monitor']"), IsOk());
   ASSERT_THAT(Role("name: 'app' grant {admin: true} revoke {write: 'app/w/'}"), IsOk());

@@ -38,7 +38,7 @@ struct Checker {
       : access(
             mode, [this](const std::string& line) { lines.push_back(line); }, [this] { return now; }) {
     policy.Set(AuthPolicy(
-        {{"alice", {.read = {"app/"}, .write = {"app/a"}, .call = {"calc"}}}, {"watcher", {.monitor = true}}},
+        {{"alice", {.read = {"app/"}, .write = {"app/a*"}, .call = {"calc*"}}}, {"watcher", {.monitor = true}}},
         {TestTokenOf("alice", 1), TestTokenOf("alice", 2, kStart + absl::Hours(1))}));
     access.SetPolicySource(policy);
   }

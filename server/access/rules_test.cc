@@ -3,9 +3,11 @@
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
+#include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
 #include <map>
+#include <memory>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -111,6 +113,40 @@ TEST(AccessRulesTest, EveryRpcAndRouteHasItsReviewedRule) {
     }
   }
   for (const auto& [name, rule] : served) ADD_FAILURE() << name << " is not in kReviewedRules";
+}
+
+// What a caller needs for each method that returns an actor's data. kCallOrInspect means that the method leaves out
+// states, queued data and errors without `inspect`, which tests/process/security/permissions_test.py checks.
+struct ReviewedInspection {
+  const char* method;
+  const char* request;
+  AccessKind needs;
+};
+
+constexpr ReviewedInspection kReviewedInspections[] = {
+    {"DescribeActor", "actor: 'login:a'", AccessKind::kInspect},
+    {"ReadEvents", "actor: 'login:a'", AccessKind::kInspect},
+    {"ListDeadLetters", "actor: 'login:a'", AccessKind::kInspect},
+    {"ListDeadLetters", "type: 'login'", AccessKind::kInspect},
+    {"GetActorStatus", "actor: 'login:a'", AccessKind::kCallOrInspect},
+    {"ListVirtualActors", "type: 'login'", AccessKind::kCallOrInspect},
+};
+
+TEST(AccessRulesTest, AnActorsDataNeedsThePermissionToInspectIt) {
+  AccessControl access(TlsMode::kRequired, [](const std::string&) {});
+  for (const ReviewedInspection& row : kReviewedInspections) {
+    const ApiHandler& handler = ApiMethods().at(absl::StrCat("/troupe.actor.v1.VirtualActorService/", row.method))->handler;
+    const auto admits = [&](const Permissions& permissions) {
+      const std::unique_ptr<google::protobuf::Message> request(handler.request->New());
+      EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(row.request, request.get()));
+      const Principal caller{.user = std::make_shared<const AuthUser>(AuthUser{.name = "bob", .permissions = permissions})};
+      return handler.filter({access, caller, row.method}, *request).ok();
+    };
+    SCOPED_TRACE(row.method);
+    EXPECT_TRUE(admits({.inspect = {"login:"}}));
+    EXPECT_EQ(admits({.call = {"login:"}}), row.needs == AccessKind::kCallOrInspect);
+    EXPECT_FALSE(admits({.read = {"*"}, .monitor = true, .host = {"*"}, .manage = {"*"}, .inspect = {"log"}}));
+  }
 }
 
 TEST(AccessRulesTest, EveryRowTakesTheRequestThatItsProtoDeclares) {

@@ -101,8 +101,10 @@ class InspectionAccessTest(HttpsCase):
             name: self.user(name, *grants)
             for name, *grants in (
                 ("tenant", "--call=counter:acme/"),
+                ("tenant-auditor", "--inspect=counter:acme"),
+                ("auditor", "--inspect=counter:"),
                 ("teller", "--call=counter:"),
-                ("caller", "--call="),
+                ("caller", "--call=*"),
                 ("manager", "--call=counter:", "--manage=counter:"),
                 ("janitor", "--manage=counter:acme/"),
                 ("watcher", "--monitor"),
@@ -113,7 +115,9 @@ class InspectionAccessTest(HttpsCase):
             name: virtual_pb2_grpc.VirtualActorServiceStub(self.connect(self.n1, token=token))
             for name, token in tokens.items()
         }
-        tellers = {"teller", "caller", "manager", "boss"}
+        auditors = {"auditor", "boss"}
+        tellers = {"teller", "caller", "manager"} | auditors
+        tenants = {"tenant", "tenant-auditor"}
         managers = {"manager", "boss"}
         cases = [
             ("ListTypes", "types", {}, {"watcher", "boss"}),
@@ -124,9 +128,11 @@ class InspectionAccessTest(HttpsCase):
                 "ListVirtualActors",
                 "actors",
                 {"type": "counter", "sorted": True, "id_prefix": "acme/"},
-                tellers | {"tenant"},
+                tellers | tenants,
             ),
-            ("ListDeadLetters", "dead_letters", {"type": "counter"}, tellers),
+            ("ListDeadLetters", "dead_letters", {"type": "counter"}, auditors),
+            ("GetActorStatus", "status", {"actor": "counter:acme/1"}, tellers | tenants),
+            ("GetActorStatus", "status", {"actor": "counter:other/1"}, tellers),
             ("ReplayDeadLetters", "replay", {"actor": "counter:acme/1", "all": True}, managers | {"janitor"}),
             ("ReplayDeadLetters", "replay", {"type": "counter", "all": True}, managers),
             ("DeleteActor", "delete", {"actor": "counter:acme/2"}, managers | {"janitor"}),
@@ -135,12 +141,11 @@ class InspectionAccessTest(HttpsCase):
         ]
         for method, path in (
             ("DescribeActor", "describe"),
-            ("GetActorStatus", "status"),
             ("ReadEvents", "events"),
             ("ListDeadLetters", "dead_letters"),
         ):
-            cases.append((method, path, {"actor": "counter:acme/1"}, tellers | {"tenant"}))
-            cases.append((method, path, {"actor": "counter:other/1"}, tellers))
+            cases.append((method, path, {"actor": "counter:acme/1"}, auditors | {"tenant-auditor"}))
+            cases.append((method, path, {"actor": "counter:other/1"}, auditors))
         for method, path, fields, allowed in cases:
             request = getattr(virtual_pb2, method + "Request")(**fields)
             url = route(path, **fields).replace("True", "true")
@@ -162,7 +167,7 @@ class InspectionAccessTest(HttpsCase):
         mixed = route("replay", type="counter:acme/", actor="counter:other/1", all="true")
         self.assertEqual(self.https(mixed, "POST", token=tokens["janitor"])[0], 400)
         both = route("describe", actor="counter:other/1") + "&actor=counter:acme/1"
-        self.assertEqual(self.https(both, token=tokens["tenant"])[0], 400)
+        self.assertEqual(self.https(both, token=tokens["tenant-auditor"])[0], 400)
         for operation in ("POST /api/v1/virtual/replay", "/troupe.actor.v1.VirtualActorService/ReplayDeadLetters"):
             line = f'operation="{operation}" request="actor: \\"counter:acme/1\\" all: true" outcome=OK'
             node.wait_until(f"{operation} is audited", lambda line=line: line in self.n1.log())

@@ -66,14 +66,15 @@ class AuthCliTest(tls_cluster.TlsTest):
 
     def test_prefixes_are_escaped_and_mistakes_are_explained(self):
         n1 = self.start_node()
-        added = self.auth(n1, "role", "add", "odd", "--read=\x1b[2J\t", b"--write=\xff", "--call=")
-        self.assertIn("the empty prefix of --call matches everything", added.stderr)
+        added = self.auth(n1, "role", "add", "odd", "--read=\x1b[2J\t", b"--write=\xff", "--call=a*b")
+        self.assertIn("only a final * is a wildcard", added.stderr)
         self.assertEqual(self.auth(n1, "role", "list").stdout,
-                         'admin\t--admin\nmonitor\t--monitor\nodd\t--read="\\x1b[2J\\t" --write="\\xff" --call=""\n')
+                         'admin\t--admin\nmonitor\t--monitor\nodd\t--read="\\x1b[2J\\t" --write="\\xff" --call=a*b\n')
         listed = json.loads(self.auth(n1, "role", "list", "-o", "json").stdout.splitlines()[-1])
         self.assertEqual(listed["permissions"], {"read": ["\x1b[2J\t"], "write": [], "write_base64": ["/w=="],
-                                                 "call": [""], "publish": [], "subscribe": [], "pool": [], "host": [],
-                                                 "manage": [], "monitor": False, "admin": False})
+                                                 "call": ["a*b"], "inspect": [], "publish": [], "subscribe": [],
+                                                 "pool": [], "host": [], "manage": [], "monitor": False,
+                                                 "admin": False})
         self.auth(n1, "user", "add", "bob", "--role=odd,monitor")
         self.assertEqual(self.auth(n1, "user", "list").stdout, "admin\tadmin\t0\nbob\tmonitor,odd\t0\n")
 

@@ -146,7 +146,7 @@ class LimitedUserTest(tls_cluster.TlsTest):
 
     def test_calls_pass_over_a_node_that_knows_no_users(self):
         n1 = self.start_tls_node(program=CALCULATOR)
-        token = self.add_user(n1, "bob", "--read=", "--write=", "--call=")
+        token = self.add_user(n1, "bob", "--read=*", "--write=*", "--call=*")
         no_seed = self.enterContext(socket.socket())
         no_seed.bind(("127.0.0.1", 0))
         address = node.lasting_address()

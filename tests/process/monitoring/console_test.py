@@ -502,7 +502,7 @@ class LoginTest(LoginCase):
         self.find("#result", "Your token has expired or was revoked")
 
     def test_a_user_without_the_monitor_permission_gets_the_keys(self):
-        token = self.user("alice", "--read=app/", "--write=app/", "--call=counter:a")
+        token = self.user("alice", "--read=app/", "--write=app/", "--inspect=counter:a")
         for key in ("app/a", "other"):
             self.admin(self.n1, "set", key, "old")
         self.browser.get(self.page)
@@ -519,7 +519,7 @@ class LoginTest(LoginCase):
         self.find("#state", "No state is stored.")
         self.browser.back()
         self.find("#wanted").send_keys(Keys.BACKSPACE, "b", Keys.ENTER)
-        self.find("#actor", "user alice may not call")
+        self.find("#actor", "user alice may not inspect")
         self.open("shards")
         self.find("#shards", "needs the monitor permission")
         self.admin(self.n1, "auth", "user", "grant", "alice", "--role=monitor")

@@ -204,7 +204,7 @@ class AccessTest(HttpsCase):
             (ADD, None, 401),
             ("/v1/actors/counter:b/Add", alice, 403),
             ("/v1/actors/counter:b/counter:a%2FAdd", alice, 403),
-            ("/v1/actors/troupe.topic:t/Append", self.user("carol", "--call="), 403),
+            ("/v1/actors/troupe.topic:t/Append", self.user("carol", "--call=*"), 403),
         ):
             status, _, text = self.https(path, "POST", ONE, token=token)
             self.assertEqual((status, json.loads(text)["delivery"]), (expected, "NOT_DELIVERED"), path)
@@ -216,8 +216,8 @@ class AccessTest(HttpsCase):
 
     def test_only_an_administrator_changes_stored_actors_and_is_audited(self):
         self.start()
-        token = self.user("alice", "--monitor", "--call=")
-        one = self.user("bob", "--call=counter:a")
+        token = self.user("alice", "--monitor", "--call=*", "--inspect=*")
+        one = self.user("bob", "--call=counter:a*", "--inspect=counter:a")
         for route in ("replay?type=counter&all=true", "delete?actor=counter:a", "forget?type=gone"):
             path = "/api/v1/virtual/" + route
             self.assertEqual(self.https(path, "POST", token=token)[0], 403, route)

@@ -102,7 +102,7 @@ class AccessTest(HttpsCase):
         self.start()
         callers = {
             "admin": {"certificate": "admin"},
-            "watcher": {"token": self.user("watcher", "--monitor", "--read=")},
+            "watcher": {"token": self.user("watcher", "--monitor", "--read=*")},
             "producer": {"token": self.user("producer", "--publish=ours")},
             "reader": {"token": self.user("reader", "--subscribe=ours", "--pool=ours")},
         }

@@ -160,7 +160,7 @@ class HttpWatchTest(node.NodeTest):
 class HttpsWatchTest(HttpsCase):
     def test_a_watch_needs_the_read_permission_for_as_long_as_it_lasts(self):
         self.start()
-        token = self.user("alice", "--read=app/", "--write=", "--monitor")
+        token = self.user("alice", "--read=app/", "--write=*", "--monitor")
         self.assertEqual(self.https("/api/v1/watch?prefix=app/")[0], 401)
         for query in ("prefix=", "prefix=app", "key=other", "key=app/a&prefix=", "prefix=app/&prefix="):
             self.assertEqual(self.https("/api/v1/watch?" + query, token=token)[0], 403, query)

@@ -96,7 +96,7 @@ class HttpsTest(HttpsCase):
 
     def test_a_login_lasts_until_the_logout_or_the_revocation(self):
         self.start()
-        token = self.user("alice", "--read=", "--write=", "--monitor")
+        token = self.user("alice", "--read=*", "--write=*", "--monitor")
         jar = http.cookiejar.CookieJar()
         browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor(jar),
                                               urllib.request.HTTPSHandler(context=self.context()))

@@ -18,7 +18,7 @@ class DeadlinesTest(HttpsCase):
 
     def test_stalled_clients_are_closed_and_one_that_answers_pings_stays(self):
         self.start()
-        token = self.user("alice", "--read=")
+        token = self.user("alice", "--read=*")
         no_hello, revoked = self.open(), self.open(None).hello(token=token)
         silent, unfinished, not_reading, patient = (self.open().hello() for _ in range(4))
         revoked.receive(revoked.start("/grpc.health.v1.Health/Watch"))  # which needs no credentials

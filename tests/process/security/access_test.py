@@ -193,7 +193,7 @@ class AccessTest(tls_cluster.TlsTest):
 
     def test_request_ids_of_transactions_leases_and_locks_are_scoped_to_their_user(self):
         n1 = self.start_tls_node("--shards=1")
-        users = [self.connect(n1, token=self.add_user(n1, name, "--read=", "--write=")) for name in ("bob", "eve")]
+        users = [self.connect(n1, token=self.add_user(n1, name, "--read=*", "--write=*")) for name in ("bob", "eve")]
         ids = [kv_pb2.RequestId(client=b"c" * 16, sequence=i, first_unacked=1) for i in (1, 2, 3)]
         count = Txn(success=[step("Increment", b"n", by=1)], request_id=ids[0])
         self.assertEqual([kv_pb2_grpc.KvServiceStub(user).Txn(count).results[0].value for user in users * 2],
@@ -211,7 +211,7 @@ class AccessTest(tls_cluster.TlsTest):
         n1 = self.start_tls_node("--shards=1")
         bob, eve, boss, reader = (
             coordination_pb2_grpc.LeaseServiceStub(self.connect(n1, token=self.add_user(n1, *user)))
-            for user in (("bob", "--write=a"), ("eve", "--write="), ("boss", "--admin"), ("reader", "--read=")))
+            for user in (("bob", "--write=a"), ("eve", "--write=*"), ("boss", "--admin"), ("reader", "--read=*")))
         admin = coordination_pb2_grpc.LeaseServiceStub(n1.channel)
         grant = api.GrantLeaseRequest(ttl_ms=600_000, owner="eve")
         self.assert_refused(Code.PERMISSION_DENIED, reader.Grant, grant, says="permission to write")
@@ -233,7 +233,7 @@ class AccessTest(tls_cluster.TlsTest):
         api = coordination_pb2
         n1 = self.start_tls_node("--shards=2")
         admin = coordination_pb2_grpc.LeaseServiceStub(n1.channel)
-        bob, eve = (coordination_pb2_grpc.LeaseServiceStub(self.connect(n1, token=self.add_user(n1, name, "--write=")))
+        bob, eve = (coordination_pb2_grpc.LeaseServiceStub(self.connect(n1, token=self.add_user(n1, name, "--write=*")))
                     for name in ("bob", "eve"))
 
         def grant(user, count: int) -> list[int]:
@@ -285,7 +285,7 @@ class AccessTest(tls_cluster.TlsTest):
 
     def test_a_role_confines_actor_calls(self):
         n1 = self.start_tls_node("--shards=1", program=CALCULATOR)
-        actors = actor_pb2_grpc.ActorServiceStub(self.connect(n1, token=self.add_user(n1, "bob", "--call=calc")))
+        actors = actor_pb2_grpc.ActorServiceStub(self.connect(n1, token=self.add_user(n1, "bob", "--call=calc*")))
         allowed, denied = (actor_pb2.Call(actor=name, message="GetValue") for name in ("calculator", "bank"))
         self.assertEqual(actors.Ask(allowed, timeout=node.DEADLINE).node, "n1")
         for method in (actors.Ask, actors.Tell):
@@ -323,7 +323,7 @@ class AccessTest(tls_cluster.TlsTest):
 
     def test_revocation_ends_open_streams_on_another_node_and_is_audited(self):
         n1, n2, _ = self.start_tls_cluster("--shards=2")
-        token = self.add_user(n1, "bob", "--read=", "--call=")
+        token = self.add_user(n1, "bob", "--read=*", "--call=*")
         token_id = token.split("_")[1]
         for i in range(24):  # more than the buffers between the node and the client hold
             n1.kv.Set(kv_pb2.SetRequest(key=b"%d" % i, value=bytes(1 << 20)))

@@ -3,24 +3,15 @@
 import base64
 import json
 import os
-import queue
-import threading
 
 import claims
 import grpc
 import node
 from https_client import HttpsCase
-from troupe.actor.v1 import actor_pb2, actor_pb2_grpc, host_pb2, host_pb2_grpc, virtual_pb2, virtual_pb2_grpc
+from stock_client import OpenStream, Services, hosting, subscribing, working
+from troupe.actor.v1 import actor_pb2, host_pb2, virtual_pb2
 from troupe.messaging.v1 import durable_topics_pb2 as topics_pb2
-from troupe.messaging.v1 import (
-    durable_topics_pb2_grpc,
-    pubsub_pb2,
-    pubsub_pb2_grpc,
-    state_pools_pb2,
-    state_pools_pb2_grpc,
-    worker_pools_pb2,
-    worker_pools_pb2_grpc,
-)
+from troupe.messaging.v1 import pubsub_pb2, state_pools_pb2, worker_pools_pb2
 
 Code = grpc.StatusCode
 DENIED = Code.PERMISSION_DENIED
@@ -28,63 +19,8 @@ Result = host_pb2.InvocationResult
 SECRET = "a stored value"
 
 
-class Services:
-    def __init__(self, channel):
-        self.pubsub = pubsub_pb2_grpc.PubSubServiceStub(channel)
-        self.topics = durable_topics_pb2_grpc.DurableTopicServiceStub(channel)
-        self.workers = worker_pools_pb2_grpc.WorkerPoolServiceStub(channel)
-        self.states = state_pools_pb2_grpc.StatePoolServiceStub(channel)
-        self.actors = actor_pb2_grpc.ActorServiceStub(channel)
-        self.virtual = virtual_pb2_grpc.VirtualActorServiceStub(channel)
-        self.hosts = host_pb2_grpc.HostServiceStub(channel)
-
-
-class OpenStream:
-    """A Subscribe, Work or Host stream that the node has opened."""
-
-    def __init__(self, test, method, request, heartbeats=True):
-        self.requests = queue.Queue()
-        self.requests.put(request)
-        over = threading.Event()
-
-        def requests():
-            while not over.is_set():
-                try:
-                    yield self.requests.get(timeout=0.5)
-                except queue.Empty:
-                    if heartbeats:
-                        yield type(request)()
-
-        self.call = method(requests(), timeout=node.DEADLINE)
-        test.addCleanup(over.set)
-        self.next("opened")
-
-    def next(self, field):
-        return next(getattr(response, field) for response in self.call if getattr(response, field))
-
-    def end(self):
-        try:
-            list(self.call)
-        except grpc.RpcError:
-            pass
-        return self.call.code()
-
-
 def publishing(*topics):
     return pubsub_pb2.PublishRequest(messages=[{"topic": topic} for topic in topics])
-
-
-def subscribing(pattern):
-    return pubsub_pb2.SubscribeRequest(open={"pattern": pattern})
-
-
-def working(pool):
-    return worker_pools_pb2.WorkRequest(open={"pool": pool})
-
-
-def hosting(*types):
-    declared = [{"name": name, "durable": True, "methods": [{"name": "run"}]} for name in types]
-    return host_pb2.HostRequest(open={"concurrency": 64, "types": declared})
 
 
 def appending(topic, **fields):
@@ -104,7 +40,7 @@ class MessagingAccessTest(HttpsCase):
         self.assert_refused(code, lambda timeout: list(method(iter([request]), timeout=timeout)), says=says)
 
     def test_publishing_and_patterns_stay_under_their_prefixes(self):
-        bob = self.services("bob", "--publish=orders.", "--subscribe=orders.eu.", "--subscribe=news")
+        bob = self.services("bob", "--publish=orders.", "--subscribe=orders.eu.", "--subscribe=news*")
         everything = OpenStream(self, self.root.pubsub.Subscribe, subscribing("#"))
         for pattern in ("orders.eu", "orders.eu.*.paid", "orders.eu.#", "news.#", "newsletter.*"):
             OpenStream(self, bob.pubsub.Subscribe, subscribing(pattern)).call.cancel()
@@ -133,7 +69,7 @@ class MessagingAccessTest(HttpsCase):
             "consumer": self.services("consumer", "--subscribe=log."),
             "owner": self.services("owner", "--publish=log.", "--subscribe=log."),
             "watcher": self.services("watcher", "--monitor"),
-            "other": self.services("other", "--publish=logs", "--subscribe=logs", "--pool=", "--call=", "--read="),
+            "other": self.services("other", "--publish=logs", "--subscribe=logs", "--pool=*", "--call=*", "--read=*"),
         }
         cursor = {"topic": "log", "consumer": "c"}
         for method, request, allowed in (
@@ -156,7 +92,7 @@ class MessagingAccessTest(HttpsCase):
                         self.assert_refused(DENIED, getattr(user.topics, method), request, says="user " + name)
 
     def test_a_role_confines_worker_pools_and_state_pools(self):
-        bob = self.services("bob", "--pool=app.", "--publish=", "--subscribe=")
+        bob = self.services("bob", "--pool=app.", "--publish=*", "--subscribe=*")
         worker = OpenStream(self, bob.workers.Work, working("app.jobs"))
         done = bob.workers.Submit.future(worker_pools_pb2.SubmitRequest(pool="app.jobs", tasks=[{}]))
         worker.requests.put(
@@ -184,7 +120,7 @@ class MessagingAccessTest(HttpsCase):
         self.assertEqual(self.root.states.GetState(state_pools_pb2.GetStateRequest(pool="apps")).json, '{"a":1}')
 
     def test_request_ids_are_scoped_to_their_user(self):
-        users = [self.services(name, "--publish=", "--pool=") for name in ("bob", "eve")]
+        users = [self.services(name, "--publish=*", "--pool=*") for name in ("bob", "eve")]
         users[0].topics.CreateTopic(topics_pb2.CreateTopicRequest(topic="log"))
         users[0].states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="sums"))
         same = actor_pb2.CallId(client=b"c" * 16, sequence=1, first_unacked=1)
@@ -253,7 +189,7 @@ class MessagingAccessTest(HttpsCase):
             result = Result(id=worker.next("invocations")[0].id, turns=[Result.Turn(state_json="1", reply_json="1")])
             worker.requests.put(host_pb2.HostRequest(results=[result]))
             call.result()
-        bob = self.services("bob", "--call=")
+        bob = self.services("bob", "--call=*")
         for kind, expected in (("", actors), ("troupe.topic", [])):
             request = virtual_pb2.ListVirtualActorsRequest(type=kind, page_size=1)
             listed = []
@@ -298,7 +234,7 @@ class MessagingAccessTest(HttpsCase):
         self.assertEqual((self.count("counter:mine"), self.count("counter:other")), (1, 0))
 
     def test_tells_and_requests_need_the_same_grant_and_deny_no_other_turn(self):
-        bob = self.services("bob", "--host=", "--call=counter:mine")
+        bob = self.services("bob", "--host=*", "--call=counter:mine")
         opening = hosting("room", "guest")
         opening.open.types[1].durable = False
         worker = OpenStream(self, bob.hosts.Host, opening)
@@ -361,7 +297,7 @@ class MessagingAccessTest(HttpsCase):
     def test_no_call_or_outbox_reaches_the_actors_behind_topics_and_pools(self):
         self.root.topics.CreateTopic(topics_pb2.CreateTopicRequest(topic="log"))
         self.root.states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="doc"))
-        bob = self.services("bob", "--call=", "--host=")
+        bob = self.services("bob", "--call=*", "--inspect=*", "--host=*")
         deletions = {"troupe.topic:log": "DeleteTopicRequest", "troupe.state:doc": "DeleteStatePoolRequest"}
         for actor, message in deletions.items():
             for user, code in ((bob, DENIED), (self.root, Code.UNIMPLEMENTED)):
@@ -392,7 +328,7 @@ class MessagingAccessTest(HttpsCase):
         self.root.states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="listed", initial_json=document))
         OpenStream(self, self.root.pubsub.Subscribe, subscribing("listed"))
         OpenStream(self, self.root.workers.Work, working("listed"))
-        watcher, user = self.user("watcher", "--monitor"), self.user("user", "--publish=", "--subscribe=", "--pool=")
+        watcher, user = self.user("watcher", "--monitor"), self.user("user", "--publish=*", "--subscribe=*", "--pool=*")
         for what in ("subscriptions", "topics", "worker_pools", "state_pools"):
             path = "/api/v1/messaging/" + what
             self.assertEqual([self.https(path, token=token)[0] for token in (None, user)], [401, 403], what)

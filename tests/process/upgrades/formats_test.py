@@ -89,6 +89,9 @@ class FixtureCase(node.NodeTest):
         self.assertIn("alice", listed)
         # The roles of older fixtures must have gained no permission for messaging.
         expected = node.read_text(os.path.join(root, "auth.jsonl"))
+        if '"inspect"' not in expected:
+            # Their grants are plain prefixes, and stay so.
+            expected = re.sub(r'"call":\[.*?\],', r'\g<0>"inspect":[],', expected).replace("calculator", "calculator*")
         added = "" if '"publish"' in expected else '"publish":[],"subscribe":[],"pool":[],"host":[],'
         added += "" if '"manage"' in expected else '"manage":[],'
         self.assertEqual(listed, expected.replace('"monitor":', added + '"monitor":'))

@@ -184,7 +184,7 @@ TEST_F(AuthTest, ConcurrentChangesLoseNothing) {
   request.mutable_grant()->add_read("");
   std::vector<Answer<v1::Role>> grants;
   for (int i = 0; i < 12; ++i) {
-    request.mutable_grant()->set_read(0, absl::StrCat("prefix", i));
+    request.mutable_grant()->set_read(0, absl::StrCat("prefix", i, "/"));
     grants.push_back(Send(kNodes[i % 3], &AuthService::UpdateRole, request));
   }
   for (const Answer<v1::Role>& answer : grants) EXPECT_EQ(Await(answer).status(), absl::OkStatus());

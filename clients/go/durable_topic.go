@@ -32,7 +32,7 @@ type Record struct {
 }
 
 // Create leaves an existing topic as it is, and then returns false. The topic keeps its newest maxMessages; 0 means
-// 1,000,000.
+// the default of [MaxMessages].
 func (t DurableTopic) Create(ctx context.Context, maxMessages uint64) (bool, error) {
 	return t.CreateWith(ctx, MaxMessages(maxMessages))
 }
@@ -49,7 +49,8 @@ func (t DurableTopic) Delete(ctx context.Context) (bool, error) {
 // TopicInfo describes a durable topic.
 type TopicInfo struct {
 	MaxMessages uint64
-	// First and Last are the oldest and the newest sequence number. With no messages, Last is First - 1.
+	// First and Last are the oldest and the newest sequence number. With no messages, Last is First - 1. The
+	// numbers jump after a restore or a recovery, so their difference is not always a count.
 	First, Last uint64
 	// Cursors has the sequence number at which each consumer continues.
 	Cursors map[string]uint64

@@ -15,7 +15,8 @@ type Retention struct {
 	err   error
 }
 
-// MaxMessages limits the number of records. 0 means the default, 1,000,000.
+// MaxMessages limits the number of records. 0 means the default: the topic keeps 1,000,000, and refuses an append
+// instead of deleting a record that a consumer has not read.
 func MaxMessages(count uint64) Retention {
 	return Retention{apply: func(limits *messagingv1.UpdateTopicRequest) { limits.MaxMessages = &count }}
 }

@@ -15,14 +15,25 @@ const messagingLink = () => h('a', {href: '#messaging'}, 'Messaging');
 export const byCursor = (a, b) => Number(BigInt(a.next) - BigInt(b.next));
 export const topicSize = (info) => (info.bytes === undefined ? '–' : bytesInUnitsOf(info.max_bytes, info.bytes));
 
-// The number of stored records from this sequence number on.
-export function storedFrom(info, sequence) {
-  const first = larger(BigInt(sequence), BigInt(info.first));
-  return larger(0n, BigInt(info.last) + 1n - first);
+// Sequence numbers jump after a restore or a recovery. Positions leave those gaps out, so they can be subtracted.
+function positionOf(info, sequence) {
+  const unusedBelow = (gap) => larger(0n, sequence - BigInt(gap.first)) - larger(0n, sequence - BigInt(gap.last) - 1n);
+  return info.gaps.reduce((position, gap) => position - unusedBelow(gap), sequence);
 }
 
+function sequenceAt(info, position) {
+  const size = (gap) => BigInt(gap.last) + 1n - BigInt(gap.first);
+  return info.gaps.reduce((sequence, gap) => (sequence < BigInt(gap.first) ? sequence : sequence + size(gap)), position);
+}
+
+const recordsBetween = (info, begin, end) => larger(0n, positionOf(info, BigInt(end)) - positionOf(info, BigInt(begin)));
+
+// The number of stored records from this sequence number on.
+export const storedFrom = (info, sequence) =>
+  recordsBetween(info, larger(BigInt(sequence), BigInt(info.first)), BigInt(info.last) + 1n);
+
 // The number of records that retention deleted before the consumer had read them.
-const lostBy = (info, consumer) => larger(0n, BigInt(info.first) - BigInt(consumer.next));
+const lostBy = (info, consumer) => recordsBetween(info, consumer.next, info.first);
 
 // Whichever limit is reached first deletes the oldest messages.
 export function retention(info) {
@@ -87,7 +98,8 @@ function recordRow(name, record) {
 async function recordPage(name, wanted) {
   const info = await api('messaging/topic', {topic: name});
   const [first, last] = [BigInt(info.first), BigInt(info.last)];
-  const from = wanted === null ? larger(first, last + 1n - RECORDS) : parseSequence(wanted);
+  const pageBefore = (sequence) => larger(first, sequenceAt(info, positionOf(info, sequence) - RECORDS));
+  const from = wanted === null ? pageBefore(last + 1n) : parseSequence(wanted);
   const records = await readRecords(name, from, last);
   const newest = wanted !== null && href('topic', name);
   if (records.length === 0) {
@@ -97,11 +109,11 @@ async function recordPage(name, wanted) {
   const [begin, end] = [BigInt(records[0].sequence), BigInt(records.at(-1).sequence)];
   const pageAt = (sequence) => href('topic', name, {from: sequence});
   return [
-    begin > from && h('p', {class: 'warn'}, `The records before ${number(begin)} have been deleted.`),
+    recordsBetween(info, from, begin) > 0n && h('p', {class: 'warn'}, `The records before ${number(begin)} have been deleted.`),
     table(['#Sequence', 'Time', 'Subject', '#Size', 'Data'], records.map((record) => recordRow(name, record))),
     pager(`Records ${number(begin)} to ${number(end)}`, {
       Oldest: begin > first && pageAt(first),
-      Older: begin > first && pageAt(larger(first, begin - RECORDS)),
+      Older: begin > first && pageAt(pageBefore(begin)),
       Newer: end < last && pageAt(end + 1n),
       Newest: newest,
     }),
@@ -114,6 +126,7 @@ async function singleRecord(name, sequence) {
   if (page.skipped !== '0') throw new Error('This record has been deleted.');
   if (page.messages.length === 0) throw new Error('This record does not exist yet.');
   const [record] = page.messages;
+  if (record.sequence !== sequence) throw new Error('No record has this number, which a restore or a recovery has skipped.');
   return [
     figures(['Time', dateTime(record.time_ms)], record.subject && ['Subject', mono(record.subject)]),
     valueBlock(fromBase64(record.data), `record-${sequence}.bin`),

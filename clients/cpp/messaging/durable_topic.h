@@ -31,7 +31,8 @@ struct TopicRecord {
   absl::Time time = {};
 };
 
-// A topic drops its oldest records beyond any of these limits. A new one keeps 1,000,000, of any age and size.
+// A topic drops its oldest records beyond any limit that is set. By default it keeps 1,000,000, of any age and size,
+// and refuses an append with kResourceExhausted instead of dropping a record that a consumer has not read.
 struct TopicLimits {
   std::optional<uint64_t> max_messages = {};
   // For these two, zero means no limit.

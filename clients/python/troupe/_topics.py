@@ -195,7 +195,8 @@ class AsyncTopic:
     ) -> bool:
         """Returns False, and changes nothing, if the topic exists.
 
-        By default it keeps 1,000,000 messages of any age and size. The oldest are deleted at any of the limits.
+        By default it keeps 1,000,000 messages of any age and size, and refuses an append instead of deleting one that
+        a consumer has not read. At a limit that you set, the oldest are deleted, read or not.
         """
         request = pb.CreateTopicRequest(
             topic=self._name,

@@ -55,9 +55,9 @@ export interface Fetched {
   cursor: bigint;
 }
 
-/** The oldest messages are deleted at each of these limits, whether they were consumed or not. */
+/** The oldest messages are deleted at each limit that you set, whether they were consumed or not. */
 export interface Retention {
-  /** 0 means the default, 1,000,000. */
+  /** 0 means the default: keep 1,000,000, and refuse an append instead of deleting an unread message. */
   maxMessages?: number;
   /** At least a second. 0 means no limit, which is the default. */
   maxAgeMs?: number;

@@ -108,10 +108,10 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         self.troupe(source, "backup", self.backup)
 
         target = self.start_node("--shards=3", name="target")
-        self.troupe(target, "restore", self.backup)
+        floor = int(self.summary(target, "restore", self.backup)["revisions_above"])
         topics = durable_topics_pb2_grpc.DurableTopicServiceStub(target.channel)
         pools = state_pools_pb2_grpc.StatePoolServiceStub(target.channel)
-        self.assertEqual(topics.Append(append).sequence, 3)
+        self.assertEqual(topics.Append(append).sequence, floor + 1)
         fetched = topics.Fetch(durable_topics_pb2.FetchRequest(topic="t", consumer="c"))
         self.assertEqual([message.data for message in fetched.messages], [b"b", b"a", b"b"])
         value = next(pools.WatchState(state_pools_pb2.GetStateRequest(pool="p"), timeout=node.DEADLINE))
@@ -298,7 +298,7 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         node.wait_until("the transfer arrives", lambda: balance(target, "bob") == 130)
         ask(target, "account:alice", "Transfer", to="bob", amount=5)
         for _ in range(2):
-            self.assertIn("2 actors", self.troupe(target, "restore", "--again", self.backup))
+            self.assertIn("2 actors", self.troupe(target, "restore", "--mix", self.backup))
         # Messages between two actors arrive in order, so no old one can follow this.
         ask(target, "account:alice", "Transfer", to="bob", amount=1)
         node.wait_until("each transfer has arrived once", lambda: balance(target, "bob") == 136)
@@ -309,7 +309,7 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         self.kill_after("RestoreActorRows", 1, target, "restore", self.backup)
         self.troupe(target, "restore", "--abandon")
         ask(target, "account:bob", "Deposit", amount=1)
-        refusal = self.troupe(target, "restore", "--again", self.backup, code=5)
+        refusal = self.troupe(target, "restore", "--mix", self.backup, code=5)
         self.assertIn('"account:bob" was called before the restore was complete', refusal)
 
     def test_a_restore_never_merges_actors_or_reads_damaged_ones(self):
@@ -325,8 +325,8 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         other = self.start_node("--shards=2", name="other")
         ask(other, "counter:b", "Add", n=1)
         for at in (n1, other):
-            for again in ([], ["--again"]):
-                refusal = self.troupe(at, "restore", *again, self.backup, code=5)
+            for mix in ([], ["--mix"]):
+                refusal = self.troupe(at, "restore", *mix, self.backup, code=5)
                 self.assertIn("--skip-actors", refusal)
                 self.assertNotIn("users", refusal)
             self.assertEqual(self.troupe(at, "count"), "0\n")

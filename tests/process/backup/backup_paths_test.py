@@ -109,7 +109,8 @@ class BackupPathsTest(node.NodeTest):
     def test_requests_are_checked_and_skipped_buckets_left_out(self):
         self.start_with_keys(shards=2, megabytes=0)
         stub = backup_pb2_grpc.BackupServiceStub(self.n1.channel)
-        moment = stub.HoldShard(backup_pb2.HoldShardRequest(shard=1), timeout=node.DEADLINE).moment
+        hold = backup_pb2.HoldShardRequest(shard=1, known_version=node.NEWEST_VERSION)
+        moment = stub.HoldShard(hold, timeout=node.DEADLINE).moment
 
         def read(**fields):
             return backup_pb2.ReadShardRequest(**{"shard": 1, "moment": moment, **fields})

@@ -48,7 +48,7 @@ class BackupSplitTest(SplitBackupCase):
     def test_a_restore_finds_each_actor_of_the_cluster_once(self):
         n1 = self.fill(self.start_node("--shards=2"))
         self.troupe(n1, "backup", self.backup)
-        restored = self.summary(SplittingRelay(self, n1, "HoldShard"), "restore", "--again", self.backup)
+        restored = self.summary(SplittingRelay(self, n1, "HoldShard"), "restore", "--mix", self.backup)
         self.assertEqual(restored["kept_actors"], len(COUNTERS))
 
     def test_verify_compares_each_key_once(self):
@@ -69,7 +69,7 @@ class BackupSplitTest(SplitBackupCase):
     def test_a_snapshot_is_read_by_its_old_positions(self):
         n1 = self.fill(self.start_node("--shards=3"))
         stub = actor_backups.backup_service(n1)
-        views = stub.OpenSnapshot(backup_pb2.OpenSnapshotRequest(), timeout=node.DEADLINE).shards
+        views = stub.OpenSnapshot(backup_pb2.OpenSnapshotRequest(known_version=node.NEWEST_VERSION), timeout=node.DEADLINE).shards
         split(n1, more=4)
         n1.kv.Delete(kv_pb2.DeleteRequest(key=KEYS[0]), timeout=node.DEADLINE)
         renewal = backup_pb2.ReadSystemRowsRequest(shard=1, moment=views[1].moment, renew_only=True)
@@ -83,7 +83,7 @@ class BackupSplitTest(SplitBackupCase):
         self.assertEqual(sum(row.key.startswith(b"h") for row in rows), len(COUNTERS))
 
         for code, call, request in (
-            ("INVALID_ARGUMENT", stub.HoldShard, backup_pb2.HoldShardRequest(shard=7)),
+            ("INVALID_ARGUMENT", stub.HoldShard, backup_pb2.HoldShardRequest(shard=7, known_version=node.NEWEST_VERSION)),
             ("ABORTED", stub.ReadShard, backup_pb2.ReadShardRequest(moment=2**64 - 1)),
             ("ABORTED", stub.ReadShard, backup_pb2.ReadShardRequest(moment=2**32)),
         ):

@@ -71,8 +71,8 @@ class BackupTest(node.NodeTest):
             self.assertIn(rows.name + " is damaged", self.troupe(target, *command, backup, code=6))
         rows.write_bytes(intact)
 
-        for again in ([], ["--again"]):
-            self.troupe(target, "restore", *again, backup)
+        for mix in ([], ["--mix"]):
+            self.troupe(target, "restore", *mix, backup)
             self.assertEqual(self.users(target), self.users(source))
         self.assertIn("bob", self.users(target)[0])
         self.assertEqual(self.troupe(target, "export"), '{"key":"a","value":"1"}\n')
@@ -83,8 +83,8 @@ class BackupTest(node.NodeTest):
         self.troupe(source, "del", "a")
         self.troupe(source, "auth", "user", "remove", "alice")
         users = self.users(source)
-        for again in ([], ["--again"]):
-            self.assertIn("--skip-users", self.troupe(source, "restore", *again, backup, code=5))
+        for mix in ([], ["--mix"]):
+            self.assertIn("--skip-users", self.troupe(source, "restore", *mix, backup, code=5))
         self.assertEqual(self.troupe(source, "count"), "0\n")
         self.troupe(source, "restore", "--skip-users", backup)
         self.assertEqual(self.troupe(source, "get", "a"), "1\n")
@@ -155,7 +155,7 @@ class BackupTest(node.NodeTest):
         lone = self.start_node(name="lone")
         self.troupe(lone, "restore", first)
         self.assertIn("the cluster has keys already", self.troupe(lone, "restore", first, code=5))
-        self.troupe(lone, "restore", first, "--again")
+        self.troupe(lone, "restore", first, "--mix")
         self.troupe(lone, "backup", second)
         self.assertEqual(self.manifest(first), self.manifest(second))
         # In milliseconds, because the text rounds up to a second and less than that may have passed.

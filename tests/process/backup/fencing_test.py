@@ -161,8 +161,9 @@ class FencingTest(node.NodeTest):
         for count in (1, 7):
             target = self.start_node("--shards=%d" % count, name="of%d" % count)
             restored = self.summary(target, "restore", self.backup)
-            self.assertEqual((restored["keys"], restored["skipped_leased_keys"], restored["revisions_above"]),
-                             (3, 24, str(highest + GAP)))
+            self.assertEqual((restored["keys"], restored["skipped_leased_keys"]), (3, 24))
+            self.assertIn(int(restored["revisions_above"]), range(highest + GAP, highest + 2 * GAP))
+            self.assertGreater(min(revisions(target)), int(restored["revisions_above"]))
             self.assert_fenced(target, clients, keys, highest)
             self.troupe(target, "verify", "--full")
 
@@ -240,6 +241,7 @@ class FencingTest(node.NodeTest):
 
         restore_until("RestoreSystemRows", 1)
         restore_until("RaiseRevisions", 1)
+        first_raised = max(revisions(target))
         restore_until("RestoreKeys", 1)
         self.troupe(target, "restore", "--abandon")
         self.assertEqual(len(versions(target)), 1000)
@@ -247,12 +249,12 @@ class FencingTest(node.NodeTest):
         missing = min(set(keys) - set(versions(target)))
         keys[missing] = put(target, missing).version
         self.assertGreater(keys[missing], highest + GAP)
-        self.assertIn("--again", self.troupe(target, "restore", self.backup, code=5).stderr)
-        restore_until("RestoreKeys", 2, "--again")
+        self.assertIn("--mix", self.troupe(target, "restore", self.backup, code=5).stderr)
+        restore_until("RestoreKeys", 2, "--mix")
         self.troupe(target, "restore", "--again", self.backup)
         self.assertEqual(versions(target), keys)
         self.assertIn("alice", self.troupe(target, "auth", "user", "list").stdout)
-        self.assertEqual({revision // GAP for revision in revisions(target)}, {1}, "the gap is added once")
+        self.assertLess(max(revisions(target)), first_raised + GAP, "the gap is added once")
 
     def test_a_restore_says_when_it_cannot_raise_revisions(self):
         n1 = self.start_node("--shards=2")

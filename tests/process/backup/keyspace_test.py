@@ -122,7 +122,7 @@ class BackupTest(KeyspaceCase):
         self.assertIn("1 etcd keyspace; kept 1 keyspace", self.troupe(target, "restore", self.backup, "--again"))
         self.assertEqual(contents(client), contents(self.client))
         client.DeleteRange(key=b"a")
-        self.assertEqual(self.summary(target, "restore", self.backup, "--again")["kept_keyspaces"], 2)
+        self.assertEqual(self.summary(target, "restore", self.backup, "--mix")["kept_keyspaces"], 2)
         self.assertNotIn(b"a", client.items())
 
     def test_a_backup_during_a_restore_keeps_the_only_copy_of_the_keyspace(self):
@@ -169,7 +169,7 @@ class BackupTest(KeyspaceCase):
 
     def test_an_existing_keyspace_is_not_replaced_unasked_but_a_deleted_one_comes_back_alone(self):
         saved, restore = contents(self.client), (self.source, "restore", self.backup)
-        for flag in ("--again", "--mix", "--keyspace=default"):
+        for flag in ("--mix", "--keyspace=default"):
             self.assertIn("has its own keyspace", self.troupe(*restore, flag, code=REFUSED))
         self.assertNotIn("keyspaces", self.summary(*restore, "--skip-keyspaces"))
         self.assertIn("has no keyspace red", self.troupe(*restore, "--keyspace=red", code=USAGE))
@@ -248,7 +248,8 @@ class BackupTest(KeyspaceCase):
 
     def test_a_client_that_would_take_keyspaces_for_actors_is_refused(self):
         stub = backup_service(self.source)
-        moment = stub.HoldShard(backup_pb2.HoldShardRequest(with_system_rows=True), node.DEADLINE).moment
+        hold = backup_pb2.HoldShardRequest(with_system_rows=True, known_version=node.NEWEST_VERSION)
+        moment = stub.HoldShard(hold, node.DEADLINE).moment
         read = backup_pb2.ReadSystemRowsRequest(moment=moment)
         self.assert_refused(Code.FAILED_PRECONDITION, stub.ReadSystemRows, read, says="set with_keyspaces")
         write = backup_pb2.RestoreActorRowsRequest(rows=[{"kind": 4, "key": b"h{red}", "version": 1}])

@@ -120,7 +120,7 @@ class RestoreSpaceTest(actor_backups.ActorBackupCase):
         node.wait_until("the target knows its size", lambda: self.stored_bytes(self.target) >= 15 * MIB)
         self.troupe(self.target, "del", "0")
         self.leave_spare(10 * MIB)
-        output = self.restore_with_late_space("--again", "--timeout=5s")
+        output = self.restore_with_late_space("--mix", "--timeout=5s")
         self.assertIn("restored 1 key; kept 15", output)
         self.assertNotRegex(output, "waiting|not fit")
 

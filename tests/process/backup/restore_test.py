@@ -68,21 +68,51 @@ class RestoreTest(actor_backups.ActorBackupCase):
         self.troupe(self.source, "mset", "cfg", "good", "empty", "", "large", "v" * 5000)
         self.troupe(self.source, "backup", self.backup)
         self.troupe(self.source, "set", "cfg", "BAD")
-        said = self.troupe(self.source, "restore", self.backup, "--again")
+        said = self.troupe(self.source, "restore", self.backup, "--mix")
         self.assertIn("restored 0 keys; kept 3 existing keys, of which 1 differs from the backup", said)
         self.assertEqual(self.troupe(self.source, "get", "cfg"), "BAD\n")
         self.troupe(self.source, "del", "cfg")
-        self.assertEqual(self.counts(self.source, "--again"), (1, 2, 0))
+        self.assertEqual(self.counts(self.source, "--mix"), (1, 2, 0))
         self.assertEqual(self.troupe(self.source, "get", "cfg"), "good\n")
 
     def test_live_keys_are_kept_whether_their_versions_are_lower_equal_or_higher(self):
         self.troupe(self.source, "-c", "set c hers; set b hers; set a hers; set d hers")
         self.troupe(self.source, "backup", self.backup)
         self.troupe(self.target, "-c", "set a mine; set b mine; set c mine")
-        said = self.troupe(self.target, "restore", self.backup, "--again")
+        self.assertIn("--mix", self.troupe(self.target, "restore", self.backup, "--again", code=5))
+        said = self.troupe(self.target, "restore", self.backup, "--mix")
         self.assertEqual([self.troupe(self.target, "get", key) for key in "abcd"], ["mine\n"] * 3 + ["hers\n"])
         self.assertIn("restored 1 key; kept 3 existing keys, of which 3 differ", said)
-        self.assertIn("may be a mix", said)
+
+    def test_again_brings_back_no_deleted_key(self):
+        self.troupe(self.source, "mset", "session", "revoked later", "other", "1")
+        self.troupe(self.source, "backup", self.backup)
+        self.troupe(self.target, "restore", self.backup)
+        for at in (self.source, self.target):
+            # The second time, the cluster has no keys left.
+            for key in ("session", "other"):
+                self.troupe(at, "del", key)
+                refusal = self.troupe(at, "restore", self.backup, "--again", code=5)
+                self.assertRegex(refusal, "nothing to resume.*--mix")
+                self.troupe(at, "get", "session", code=1)
+
+    def test_again_opens_a_cluster_whose_restore_was_interrupted_at_any_step(self):
+        self.back_up_twice()
+        steps = []
+        self.troupe(Relay(self, self.target, steps.append), "restore", self.backup)
+        for number, method in enumerate(("RaiseRevisions", "TrackActorRestore")):
+            target = self.start_node("--shards=1", name=f"target{number}")
+            self.kill_after(method, steps.count(method), target, "restore", self.backup)
+            self.troupe(target, "restore", self.backup, "--again")
+            self.assertEqual(self.troupe(target, "count").replace(",", ""), "1500\n")
+
+    def test_a_program_that_does_not_know_the_cluster_version_takes_no_backup(self):
+        service = actor_backups.backup_service(self.source)
+        for call, request in ((service.OpenSnapshot, backup_pb2.OpenSnapshotRequest()),
+                              (service.HoldShard, backup_pb2.HoldShardRequest())):
+            self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, call, request, says="upgrade the troupe CLI")
+            request.known_version = node.NEWEST_VERSION
+            call(request, timeout=node.DEADLINE)
 
     def test_status_names_an_unfinished_restore_until_its_remedy_has_run(self):
         self.back_up_twice()
@@ -134,11 +164,13 @@ class RestoreTest(actor_backups.ActorBackupCase):
 
     def test_a_restore_that_adds_to_a_cluster_in_use_leaves_it_open(self):
         self.back_up_twice()
-        self.kill_after("RestoreKeys", 1, self.source, "restore", self.backup, "--again")
+        self.kill_after("RestoreKeys", 1, self.source, "restore", self.backup, "--mix")
         self.assertEqual(self.troupe(self.source, "get", "later"), "1\n")
         [warning] = self.summary(self.source, "status")["warnings"]
         made = json.loads((self.backup / "MANIFEST").read_text().splitlines()[0])["made"]
         self.assertIn(f"from {made} is unfinished", warning["summary"])
+        self.troupe(self.source, "restore", self.backup, "--again")
+        self.assertEqual(self.summary(self.source, "status")["warnings"], [])
 
     def test_a_restore_that_begins_during_a_backup_makes_it_fail(self):
         self.back_up_twice()
@@ -159,7 +191,7 @@ class RestoreTest(actor_backups.ActorBackupCase):
         self.assertIn("restored 1 key;", self.troupe(self.target, "restore", self.later, "--mix"))
         own = self.backup.with_name("own")
         self.assertNotIn("actors", self.summary(self.target, "backup", own), "the record is not backed up")
-        self.assertNotIn("warning", self.troupe(self.target, "restore", own, "--again"))
+        self.assertNotIn("warning", self.troupe(self.target, "restore", own, "--mix"))
 
     def test_a_restore_writes_no_key_if_another_one_has_overtaken_it(self):
         self.back_up_twice()
@@ -189,8 +221,8 @@ class RestoreTest(actor_backups.ActorBackupCase):
         said = self.troupe(self.target, "restore", self.backup, "--again", "--skip-actors")
         self.assertIn("is unfinished", self.troupe(self.target, "status", code=6))
         self.assertIn("stays unfinished", said)
-        for flags in ([], ["--skip-actors"]):
-            self.troupe(self.target, "restore", self.backup, "--again", *flags)
+        for flags in (["--again"], ["--mix", "--skip-actors"]):
+            self.troupe(self.target, "restore", self.backup, *flags)
             self.assertEqual(self.warnings(), [])
             self.assertTrue(self.replaces_a_cluster(self.target))
 

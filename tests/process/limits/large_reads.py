@@ -111,7 +111,8 @@ class LargeReads:
         yield "List", Rpc(KV + "List", prefix=b"large/")
         yield "Watch", Rpc("kv.v1.WatchService/Watch", key=b"large", prefix=True, initial_state=True)
         for method in ("ReadShard", "HashShard", "ReadSystemRows"):
-            held = self.call(BACKUP + "HoldShard", shard=self.shard, with_system_rows=True)
+            held = self.call(BACKUP + "HoldShard", shard=self.shard, with_system_rows=True,
+                             known_version=node.NEWEST_VERSION)
             yield method, Rpc(BACKUP + method, moment=held.moment, shard=self.shard)
         for method in ("DescribeActor", "GetActorStatus", "ReadEvents", "ListDeadLetters"):
             yield f"{method} large", Rpc(ACTORS + method, actor="large:a")

@@ -14,6 +14,12 @@ from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, sta
 
 
 class FixtureTest(cli_jobs.CliJobsTest):
+    # After a restore, new sequence numbers and versions are above this.
+    floor = 0
+
+    def restore(self, backup):
+        self.floor = int(self.objects("restore", str(backup))[0]["revisions_above"])
+
     def unpack(self, name):
         self.fixture = self.path / "fixture"
         with tarfile.open(os.path.join(node.RUNFILES, f"tests/process/formats/{name}.tgz")) as files:
@@ -43,7 +49,7 @@ class MessagingFormatsTest(FixtureTest):
         self.assert_has_all(self.n1)
 
     def test_its_backup_is_restored(self):
-        self.cli("restore", str(self.fixture / "backup"))
+        self.restore(self.fixture / "backup")
         self.assert_has_all(self.n1)
 
     def assert_has_all(self, at):
@@ -68,8 +74,9 @@ class MessagingFormatsTest(FixtureTest):
         )
         self.cli("topic", "create", "deleted")
         for topic, sequence in (("orders", 7), ("deleted", 3)):
+            self.assertEqual(self.objects("topic", "describe", topic)[0]["last"], sequence - 1, topic)
             append = durable_topics_pb2.AppendRequest(topic=topic, messages=[{}])
-            self.assertEqual(topics.Append(append, timeout=node.DEADLINE).sequence, sequence, topic)
+            self.assertEqual(topics.Append(append, timeout=node.DEADLINE).sequence, max(sequence, self.floor + 1))
 
     def assert_has_pools(self, pools):
         (listed,) = (pool for pool in self.objects("pool", "states") if pool["pool"] not in self.FURTHER)
@@ -79,7 +86,7 @@ class MessagingFormatsTest(FixtureTest):
         self.cli("pool", "get", "deleted", code=NO)
         pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="deleted"), timeout=node.DEADLINE)
         recreated = pools.GetState(state_pools_pb2.GetStateRequest(pool="deleted"), timeout=node.DEADLINE)
-        self.assertEqual(recreated.version, 3)
+        self.assertEqual(recreated.version, max(3, self.floor + 1))
 
 
 class MessagingFormat11Test(MessagingFormatsTest):
@@ -191,16 +198,20 @@ class TombstoneTablesTest(FixtureTest):
         self.assertEqual(self.objects("topic", "list") + self.objects("pool", "states"), [])
         topics = durable_topics_pb2_grpc.DurableTopicServiceStub(at.channel)
         pools = state_pools_pb2_grpc.StatePoolServiceStub(at.channel)
-        found = []
+        found, ends = [], []
         for number in range(51):
             topic, pool = f"t{number}", f"p{number}"
             topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic=topic), timeout=node.DEADLINE)
             pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool=pool), timeout=node.DEADLINE)
+            describe = durable_topics_pb2.DescribeTopicRequest(topic=topic)
+            ends.append(topics.DescribeTopic(describe, timeout=node.DEADLINE).last + 1)
             first = topics.Append(durable_topics_pb2.AppendRequest(topic=topic, messages=[{}]), timeout=node.DEADLINE)
             state = pools.GetState(state_pools_pb2.GetStateRequest(pool=pool), timeout=node.DEADLINE)
             found.append((first.sequence, state.version))
         # The last names are new.
-        self.assertEqual(found, [*((3 * number + 2, number + 3) for number in range(50)), (1, 1)])
+        stored = [*((3 * number + 2, number + 3) for number in range(50)), (1, 1)]
+        self.assertEqual(ends, [sequence for sequence, _ in stored])
+        self.assertEqual(found, [(self.floor + 1, self.floor + 1)] * len(stored) if self.floor else stored)
 
     def test_its_directory_is_opened_and_backed_up_for_another_number_of_shards(self):
         self.open_directory()
@@ -210,11 +221,11 @@ class TombstoneTablesTest(FixtureTest):
         self.assert_numbers_continue(self.n1)
         target = self.start_node("--shards=7", name="target")
         self.environment["TROUPE_ENDPOINT"] = target.address
-        self.cli("restore", str(backup))
+        self.restore(backup)
         self.assert_numbers_continue(target)
 
     def test_its_backup_is_restored(self):
-        self.cli("restore", str(self.fixture / "backup"))
+        self.restore(self.fixture / "backup")
         self.assert_numbers_continue(self.n1)
 
     def test_its_directory_keeps_all_through_an_upgrade(self):

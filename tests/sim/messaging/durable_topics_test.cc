@@ -41,7 +41,8 @@ TEST_F(DurableTopicTest, MessagesAndCursorsSurviveTheOwnerAndARetryAppendsOnce) 
   EXPECT_EQ(Call(&DurableTopics::DeleteConsumer, "topic: 't' consumer: 'c'"), "deleted: true");
   EXPECT_EQ(Call(&DurableTopics::DeleteConsumer, "topic: 't' consumer: 'c'"), "");
   EXPECT_EQ(Call(&DurableTopics::DescribeTopic, "topic: 't'"),
-            R"(topic: "t" max_messages: 1000000 first: 1 last: 3 consumers { name: "d" next: 3 rewinds: 1 } bytes: 3)");
+            R"(topic: "t" max_messages: 1000000 first: 1 last: 3 consumers { name: "d" next: 3 rewinds: 1 } bytes: 3)"
+            " keeps_unread: true");
 }
 
 TEST_F(DurableTopicTest, RetentionDeletesRowsAndReportsWhatWasSkipped) {
@@ -284,7 +285,8 @@ TEST_F(DurableTopicTest, InvalidTopicRequestsChangeNothing) {
   EXPECT_EQ(Fetch("filter: 'a*'"), "INVALID_ARGUMENT");
   EXPECT_EQ(Commit("next: 1"), "INVALID_ARGUMENT");
   EXPECT_EQ(Commit("consumer: 'c' next: 2"), "OUT_OF_RANGE");
-  EXPECT_EQ(Call(&DurableTopics::DescribeTopic, "topic: 't'"), R"(topic: "t" max_messages: 1000000 first: 1 bytes: 0)");
+  EXPECT_EQ(Call(&DurableTopics::DescribeTopic, "topic: 't'"),
+            R"(topic: "t" max_messages: 1000000 first: 1 bytes: 0 keeps_unread: true)");
   EXPECT_EQ(Append({std::string(512 << 10, 'x')}), "sequence: 1");
 }
 

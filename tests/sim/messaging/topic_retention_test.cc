@@ -114,7 +114,7 @@ TEST_F(TopicRetentionTest, InvalidLimitsChangeNothingAndANewTopicHasNoneOfTheOld
   Append({"abcde"});
   cluster_.RunFor(absl::Seconds(12));
   EXPECT_EQ(Call(&DurableTopics::ListTopics, ""),
-            R"(topics { topic: "t" max_messages: 1000000 first: 3 last: 3 bytes: 5 })");
+            R"(topics { topic: "t" max_messages: 1000000 first: 3 last: 3 bytes: 5 keeps_unread: true })");
 }
 
 // Topics that were stored before cluster version 11 have no index.

@@ -93,7 +93,8 @@ final class DurableTopic {
   final Caller _caller;
   final String name;
 
-  /// Returns false, and changes nothing, if the topic exists. It keeps 1,000,000 messages by default.
+  /// Returns false, and changes nothing, if the topic exists. It keeps 1,000,000 messages by default, and then
+  /// refuses an append instead of deleting a message that a consumer has not read.
   ///
   /// [maxAge], of at least a second, and [maxBytes] are further limits.
   Future<bool> create({int? maxMessages, Duration? maxAge, int? maxBytes, CallOptions? options}) async =>

@@ -119,11 +119,13 @@ TEST_F(AuthChangesTest, TheGrantOfANameCoversNoNeighbour) {
                    "subscribe: 'n4' pool: 'n4' host: 'n4'}"),
               IsOk());
   const Permissions alice = Alice();
-  for (const auto can : {&Permissions::CanRead, &Permissions::CanWrite, &Permissions::CanCall, &Permissions::CanInspect, &Permissions::CanManage}) {
+  for (const auto can : {&Permissions::CanRead, &Permissions::CanWrite, &Permissions::CanCall, &Permissions::CanInspect,
+                         &Permissions::CanManage}) {
     for (const char* name : {"n4", "n4/", "n4/x", "n4:x"}) EXPECT_TRUE((alice.*can)(name)) << name;
     for (const char* name : {"n", "n42", "n4.x", "n4-x", "n4_x"}) EXPECT_FALSE((alice.*can)(name)) << name;
   }
-  for (const auto can : {&Permissions::CanReadAll, &Permissions::CanWriteAll, &Permissions::CanCallAll, &Permissions::CanInspectAll}) {
+  for (const auto can :
+       {&Permissions::CanReadAll, &Permissions::CanWriteAll, &Permissions::CanCallAll, &Permissions::CanInspectAll}) {
     EXPECT_TRUE((alice.*can)("n4/"));
     EXPECT_FALSE((alice.*can)("n4"));
   }

@@ -135,11 +135,13 @@ constexpr ReviewedInspection kReviewedInspections[] = {
 TEST(AccessRulesTest, AnActorsDataNeedsThePermissionToInspectIt) {
   AccessControl access(TlsMode::kRequired, [](const std::string&) {});
   for (const ReviewedInspection& row : kReviewedInspections) {
-    const ApiHandler& handler = ApiMethods().at(absl::StrCat("/troupe.actor.v1.VirtualActorService/", row.method))->handler;
+    const ApiHandler& handler =
+        ApiMethods().at(absl::StrCat("/troupe.actor.v1.VirtualActorService/", row.method))->handler;
     const auto admits = [&](const Permissions& permissions) {
       const std::unique_ptr<google::protobuf::Message> request(handler.request->New());
       EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(row.request, request.get()));
-      const Principal caller{.user = std::make_shared<const AuthUser>(AuthUser{.name = "bob", .permissions = permissions})};
+      const Principal caller{.user =
+                                 std::make_shared<const AuthUser>(AuthUser{.name = "bob", .permissions = permissions})};
       return handler.filter({access, caller, row.method}, *request).ok();
     };
     SCOPED_TRACE(row.method);

@@ -37,6 +37,6 @@ for ((ordinal = replicas - 1; ordinal >= 0; ordinal--)); do
   pod=troupe-$ordinal
   "${kubectl[@]}" delete --timeout="$timeout" "pod/$pod"
   await --for=create "pod/$pod"
-  # The other nodes may not have noticed yet that this one was gone.
+  # In an upgrade from release 0.7, only the new pod is certain to report a status that is up to date.
   await_healthy "$pod"
 done

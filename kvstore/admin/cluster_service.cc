@@ -6,6 +6,8 @@
 #include <set>
 #include <utility>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/admin/backup_limit.h"
@@ -59,10 +61,34 @@ void AppendWarning(const Problem& warning, cluster::v1::GetStatusResponse& statu
   out.set_remedy(warning.remedy);
 }
 
-Problem SilentNodeWarning(const std::string& name, const std::string& address) {
-  return {.summary = absl::StrCat("node ", name, " did not report its own problems, so they are missing here"),
-          .remedy = absl::StrCat("if this lasts, check that the other nodes can reach it at ", address,
-                                 ", which is its --advertise")};
+Problem SilentNodeProblem(const swim::Node& node) {
+  return {.summary = absl::StrCat("node ", node.name, " at ", node.address, " did not answer this request for status"),
+          .remedy =
+              "start it if it has stopped; if it runs and this lasts, check its load, and that the other nodes "
+              "can reach it at that address, which is its --advertise"};
+}
+
+bool IsSilent(const PlacementSnapshot& snapshot, const swim::Node& node) {
+  return std::ranges::count(snapshot.silent, node.id, &swim::Node::id) > 0;
+}
+
+// To a node whose own network is down, all others look dead. Restarting those would only do harm.
+std::optional<Problem> IsolationProblem(Cluster& cluster) {
+  const NodeIdentity self = cluster.self();
+  bool has_peers = false;
+  for (const swim::Member& member : cluster.Members()) {
+    if (member.node.id == self.id || member.state == swim::State::kLeft) continue;
+    // A refusal comes from the other host, so the network works, and the process there has ended.
+    const bool refuses =
+        absl::StrContains(absl::AsciiStrToLower(cluster.WhyUnreached(member.node.address)), "connection refused");
+    if (member.state == swim::State::kAlive || refuses) return std::nullopt;
+    has_peers = true;
+  }
+  if (!has_peers) return std::nullopt;
+  return Problem{
+      .summary = absl::StrCat("node ", self.name, " reaches no other node, so its own network may be down"),
+      .remedy = absl::StrCat("check the network of ", self.name, " first, and ask another node for its status; the ",
+                             "problems below are only what ", self.name, " sees, and the other nodes may be serving")};
 }
 
 // "node n1", or "nodes n1, n2, n3, n4, n5 and 2 more".
@@ -216,22 +242,23 @@ void ClusterService::GetStatus(const cluster::v1::GetStatusRequest&, Duration ti
   });
 }
 
-void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot&,
+void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot& snapshot,
                                     Duration timeout) {
   for (const swim::Member& member : cluster_.Members()) {
     if (member.state != swim::State::kAlive || member.node.id == cluster_.self().id) continue;
+    if (IsSilent(snapshot, member.node)) continue;
     absl::StatusOr<Address<Store>> store = cluster_.Lookup<Store>(StoreName(member.node.name));
     if (!store.ok()) continue;
     store->Ask(GetOwnProblems{}, timeout)
         .Then([gathering, node = member.node](const absl::StatusOr<std::vector<Problem>>& problems) {
-          if (!problems.ok()) return gathering->AddWarning(SilentNodeWarning(node.name, node.address));
+          if (!problems.ok()) return gathering->Add(SilentNodeProblem(node));
           for (const Problem& problem : *problems) gathering->Add(problem);
         });
   }
 }
 
 // A node that does not answer adds none.
-void ClusterService::AskForWarnings(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot&,
+void ClusterService::AskForWarnings(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot& snapshot,
                                     Duration timeout) {
   if (application_warnings_) {
     application_warnings_(timeout, [gathering](const absl::StatusOr<std::vector<Problem>>& warnings) {
@@ -240,7 +267,7 @@ void ClusterService::AskForWarnings(const std::shared_ptr<Gathering>& gathering,
     });
   }
   for (const swim::Member& member : cluster_.Members()) {
-    if (member.state != swim::State::kAlive) continue;
+    if (member.state != swim::State::kAlive || IsSilent(snapshot, member.node)) continue;
     absl::StatusOr<Address<NodeReporter>> reporter = cluster_.Lookup<NodeReporter>(ReporterName(member.node.name));
     if (!reporter.ok()) continue;
     reporter->Ask(DescribeNode{}, timeout)
@@ -270,6 +297,8 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   cluster::v1::GetStatusResponse status;
   status.set_cluster_id(cluster_.self().cluster_id);
   status.set_health(cluster::v1::HEALTH_OK);
+  if (const std::optional<Problem> isolation = IsolationProblem(cluster_)) AddProblem(*isolation, status);
+  for (const swim::Node& node : snapshot.silent) AddProblem(SilentNodeProblem(node), status);
   AddProblems(snapshot, status);
   for (const std::string& node : router_.routes().UnknownNodes()) {
     AddProblem({.summary = MissingNodeProblem(node).summary, .remedy = LostNodeRemedy(snapshot, node)}, status);
@@ -296,7 +325,8 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   for (const swim::Member& member : cluster_.Members()) {
     if (member.state == swim::State::kLeft) continue;
     status.set_nodes(status.nodes() + 1);
-    if (member.state == swim::State::kAlive) status.set_nodes_alive(status.nodes_alive() + 1);
+    const bool alive = member.state == swim::State::kAlive && !IsSilent(snapshot, member.node);
+    if (alive) status.set_nodes_alive(status.nodes_alive() + 1);
   }
   status.set_nodes_may_fail(static_cast<uint32_t>(replication.nodes_may_fail));
   status.set_copies_per_shard(static_cast<uint32_t>(replication.fewest_voters));

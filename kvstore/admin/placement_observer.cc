@@ -1,6 +1,7 @@
 #include "kvstore/admin/placement_observer.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -19,7 +20,7 @@ constexpr Duration kRecheckPause = absl::Milliseconds(50);
 struct RemoteObservations {
   std::vector<std::optional<ShardState>> shards;
   std::optional<ShardState> map_group;
-  std::set<std::string> application_nodes;
+  std::map<std::string, NodeProfile> profiles;  // by node ID, of the members that have answered
   std::set<std::string> releases;
   bool backup_or_restore = false;
 };
@@ -61,6 +62,33 @@ void AskWhatDefersSplits(Cluster& cluster, const std::shared_ptr<const ClusterMa
   }
 }
 
+std::vector<swim::Node> LiveMembers(Cluster& cluster) {
+  std::vector<swim::Node> nodes;
+  for (const swim::Member& member : cluster.Members()) {
+    if (member.state == swim::State::kAlive) nodes.push_back(member.node);
+  }
+  return nodes;
+}
+
+// Gossip and the shards' leaders notice only after a while that a node has stopped. An operator who relied on them
+// could stop a second node meanwhile, so a member is up only if it has answered.
+void AddAnswersOfMembers(Cluster& cluster, const std::map<std::string, NodeProfile>& profiles,
+                         PlacementSnapshot& snapshot) {
+  for (const swim::Node& member : LiveMembers(cluster)) {
+    if (const auto profile = profiles.find(member.id); profile != profiles.end()) {
+      const auto joining = std::ranges::find(snapshot.joining, member.name, &PlacementSnapshot::Joining::name);
+      if (joining != snapshot.joining.end()) joining->storage = profile->second.storage;
+      continue;
+    }
+    if (member.id == cluster.self().id) continue;
+    snapshot.silent.push_back(member);
+    const ClusterMap::Node* const node = snapshot.map.Find(member.id);
+    if (node == nullptr) continue;
+    snapshot.conditions.liveness[node->number] = Liveness::kDown;
+    snapshot.conditions.space.erase(node->number);
+  }
+}
+
 void MarkDividing(const ClusterMap& published, const ShardMap& known, PlacementSnapshot& snapshot) {
   for (const auto& [shard, state] : snapshot.shards) {
     const bool is_new = known.ParentOf(shard).has_value() && !published.groups.contains(shard);
@@ -88,7 +116,7 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
         snapshot.map_group = std::move(remote.map_group);
         snapshot.mixed_releases = remote.releases.size() > 1;
         snapshot.backup_or_restore = remote.backup_or_restore;
-        for (auto& node : snapshot.joining) node.storage = !remote.application_nodes.contains(node.name);
+        AddAnswersOfMembers(cluster_, remote.profiles, snapshot);
         done(std::move(snapshot));
       });
   const auto recheck = [&router = router_, conditions = Conditions(*map), deadline = router_.executor().Now() + timeout,
@@ -102,18 +130,20 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
       if (state.has_value()) recheck(*state);
     }
   });
+  std::vector<ProfiledNode> members;
+  for (const swim::Node& member : LiveMembers(cluster_)) members.push_back({.name = member.name, .id = member.id});
+  AskProfiles(members, timeout, [answers](const std::vector<ProfiledNode>& nodes) {
+    for (const ProfiledNode& node : nodes) {
+      if (!node.profile.has_value()) continue;
+      answers->Update([&](RemoteObservations& remote) { remote.profiles[node.id] = *node.profile; });
+    }
+  });
   if (map->epoch == 0) return;
   if (map->ShardsPlanned() > map->ShardsWanted()) AskWhatDefersSplits(cluster_, map, timeout, answers);
   router_.State(kMapShard, timeout).Then([answers, recheck](const absl::StatusOr<ShardState>& state) {
     if (!state.ok()) return;
     answers->Update([&](RemoteObservations& remote) { remote.map_group = *state; });
     recheck(*state);
-  });
-  AskProfiles(NodesNotIn(*map), timeout, [answers](const std::vector<ProfiledNode>& nodes) {
-    for (const ProfiledNode& node : nodes) {
-      if (!node.profile.has_value() || node.profile->storage) continue;
-      answers->Update([&](RemoteObservations& remote) { remote.application_nodes.insert(node.name); });
-    }
   });
 }
 

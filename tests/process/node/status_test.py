@@ -7,6 +7,7 @@ import claims
 import etcd_api
 import node
 import scale_cluster
+from troupe.cluster.v1 import cluster_pb2
 
 
 class StatusTest(scale_cluster.ScaleTest):
@@ -41,6 +42,31 @@ class StatusTest(scale_cluster.ScaleTest):
         self.troupe("rebalance", "--replicas=5")
         node.wait_until("status warns", lambda: "factor is 5, but the cluster has 3 storage nodes" in self.warnings())
         self.assertEqual(self.metric("replication_factor"), 1)
+
+    def test_a_node_that_has_just_stopped_is_a_problem_at_every_other_node(self) -> None:
+        n1, n2, n3 = self.create_cluster(3, shards=2)
+        n2.stop()
+        for asked in (n1, n3):
+            status = asked.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE)
+            self.assertEqual((status.health, status.nodes_may_fail, status.nodes_alive, status.balanced),
+                             (cluster_pb2.HEALTH_DEGRADED, 0, 2, False))
+            self.assertIn("node n2 at", status.problems[0].summary)
+        self.restart(n2, await_ready=False)
+        self.assertIn("1 node may fail", self.troupe("status", "--wait=healthy", "--timeout=60s", via=n1))
+        self.assertEqual(n1.members()["n2"], "ALIVE")
+
+    def test_a_node_that_reaches_nobody_suspects_its_own_network_first(self) -> None:
+        _, *others = self.create_cluster(3, shards=1)
+        for each in others:
+            each.pause()  # their hosts neither answer nor refuse, as when the network is down
+        node.wait_until("both seem dead", lambda: list(self.nodes[0].members().values()).count("DEAD") == 2)
+        first = self.status().problems[0]
+        self.assertIn("node n1 reaches no other node", first.summary)
+        self.assertIn("check the network of n1 first", first.remedy)
+        for each in others:
+            each.kill()
+        node.wait_until("the refusals show that the network works",
+                        lambda: "reaches no other node" not in str(self.status().problems))
 
     def test_a_drained_node_is_shown_until_the_undo(self):
         def drained():

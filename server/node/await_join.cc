@@ -13,6 +13,7 @@
 #include "absl/strings/str_join.h"
 #include "cluster/membership/member_news.h"
 #include "kvstore/admin/node_reporter.h"
+#include "server/node/quarantine.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -65,8 +66,10 @@ Problem FormingProblem(const TroupeNode& node, uint32_t awaited_nodes) {
 std::optional<Problem> JoinProblem(TroupeNode& node, Instant started) {
   const bool overdue = node.system().executor().Now() - started >= kShardMapOverdue;
   if (node.raises_version()) return RaisingProblem(node, overdue);
-  if (const uint32_t awaited = overdue ? node.map().awaited_nodes : 0) return FormingProblem(node, awaited);
   const std::map<std::string, Problem> problems = node.health().Problems();
+  // A cluster that is claimed while it forms will never be complete.
+  if (const auto found = problems.find(Quarantine::kSubject); found != problems.end()) return found->second;
+  if (const uint32_t awaited = overdue ? node.map().awaited_nodes : 0) return FormingProblem(node, awaited);
   if (const auto found = problems.find(MemberNews::kJoinSubject); found != problems.end()) return found->second;
   const NodeIdentity self = node.identity();
   if (self.cluster_id.empty() || !overdue) return std::nullopt;

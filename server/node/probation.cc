@@ -21,20 +21,25 @@ bool ExpectsMemberAt(const std::string& address, const swim::Message& message) {
 }  // namespace
 
 void Probation::OnMinute() {
-  if (undecided()) --minutes_left;
+  const bool awaits_admission = elected && elected_cluster.empty();
+  if (undecided() && !awaits_admission) --minutes_left;
 }
 
 void Probation::OnGossip(const NodeIdentity& self, const swim::Message& message) {
-  if (!undecided() || message.cluster_id.empty() || message.from.id == self.id) return;
+  // Until an elected node is admitted, it cannot tell its own cluster from another.
+  if (!undecided() || self.cluster_id.empty() || message.cluster_id.empty() || message.from.id == self.id) return;
+  if (elected) elected_cluster = self.cluster_id;
   if (message.cluster_id == self.cluster_id) {
-    minutes_left = 0;
+    if (!elected) minutes_left = 0;
   } else if (ExpectsMemberAt(self.address, message)) {
     claimed_by = message.from.address;
   }
 }
 
 void Probation::OnHeartbeat(const NodeIdentity& self, const std::string& cluster_id, const std::string& sender) {
-  if (undecided() && !cluster_id.empty() && cluster_id != self.cluster_id) claimed_by = sender;
+  if (!undecided() || self.cluster_id.empty() || cluster_id.empty()) return;
+  if (elected) elected_cluster = self.cluster_id;
+  if (cluster_id != self.cluster_id) claimed_by = sender;
 }
 
 std::optional<swim::Message> ReplyFromQuarantine(const NodeIdentity& self, const swim::Message& message) {

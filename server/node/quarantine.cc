@@ -12,11 +12,12 @@
 namespace troupe {
 namespace {
 
-Problem QuarantineProblem(const NodeIdentity& self, const std::string& claimed_by) {
+Problem QuarantineProblem(const NodeIdentity& self, const Probation& probation) {
   return {.summary = absl::StrCat("node ", self.name, " is quarantined and serves no data: it has bootstrapped a new ",
                                   "cluster, but another cluster takes this node for a member"),
-          .remedy = absl::StrCat("restart it as `troupe-node --join=", claimed_by,
-                                 " --data-dir=DIRECTORY` to rejoin, on its original directory or an empty one; ",
+          .remedy = absl::StrCat("restart it as `troupe-node --join=", probation.claimed_by, " --data-dir=DIRECTORY`",
+                                 probation.elected ? " and without --bootstrap-expect" : "",
+                                 " to rejoin, on its original directory or an empty one; ",
                                  "or as `troupe-node --keep-cluster=", self.cluster_id,
                                  "` to keep the new cluster; leave its other flags as they are")};
 }
@@ -70,7 +71,7 @@ void Quarantine::Attach(Cluster& cluster, const Probation& saved, SaveProbation 
 absl::Status Quarantine::Check() const {
   if (!active_) return absl::OkStatus();
   const NodeIdentity self = cluster_->self();
-  const Problem problem = QuarantineProblem(self, probation().claimed_by);
+  const Problem problem = QuarantineProblem(self, probation());
   return AsRefusal(WaitingError(DescribeSelf(*cluster_, facts_), self.cluster_id, problem));
 }
 
@@ -117,7 +118,7 @@ void Quarantine::Update(absl::FunctionRef<void(Probation&)> change) {
   keeper_.Tell(Keeper::Changed{});
   if (!changed.quarantined()) return;
   cluster_->health().Report(cluster_->system().executor().Now(), kSubject,
-                            QuarantineProblem(cluster_->self(), changed.claimed_by));
+                            QuarantineProblem(cluster_->self(), changed));
 }
 
 Probation Quarantine::probation() const {

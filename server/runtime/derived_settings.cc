@@ -89,7 +89,8 @@ std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& director
 }
 
 Duration TimeForClaims(const NodeFiles& files, const std::string& advertised) {
-  const bool waits = files.directory->founded() && files.probation.undecided() && !IsLoopback(HostOf(advertised));
+  const bool is_new = files.directory->founded() || files.directory->cluster_id().empty();
+  const bool waits = is_new && files.probation.undecided() && !IsLoopback(HostOf(advertised));
   return waits ? Quarantine::kClaimTime : absl::ZeroDuration();
 }
 

@@ -25,8 +25,9 @@ void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map);
 // The nodes that the operator names, and those that this node knew before.
 std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& directory, const std::string& self);
 
-// How long a node that has just bootstrapped waits for another cluster's claim before it serves. One on a loopback
-// address does not wait, since such nodes are bootstrapped all the time in development and tests.
+// How long a node that has just bootstrapped, or joined the winner of its election, waits for another cluster's
+// claim before it serves. One on a loopback address does not wait, since such nodes are bootstrapped all the time in
+// development and tests.
 Duration TimeForClaims(const NodeFiles& files, const std::string& advertised);
 
 }  // namespace troupe

@@ -49,8 +49,8 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> OpenDisk(const DataDir& directory, con
   LogStore& logs = (*disk)->disk().logs;
   absl::Status made;
   if (directory.founder() && logs.Copies().empty()) {
-    // An election has already shown that the nodes in --join have no cluster.
-    if (!options.elect) made = WriteProbation(directory, Probation::Begin());
+    made =
+        WriteProbation(directory, options.elect ? Probation::BeginElected(directory.cluster_id()) : Probation::Begin());
     if (made.ok()) made = FoundCopies(options.shards, logs);
   }
   if (made.ok()) made = directory.MarkStoreMade();
@@ -135,6 +135,10 @@ absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& exec
   absl::StatusOr<Probation> probation = OpenProbation(*files.directory, options.keep_cluster);
   if (!probation.ok()) return probation.status();
   files.probation = *std::move(probation);
+  // A node makes a promise only while no node in --join has a cluster, so the cluster that it joins is a new one.
+  const bool joins_elected_node = options.elect && files.directory->cluster_id().empty() && !options.replace_copy &&
+                                  !files.directory->ReadPromise().empty();
+  if (joins_elected_node) files.probation = Probation::BeginElected("");
   return files;
 }
 

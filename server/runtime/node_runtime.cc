@@ -336,7 +336,11 @@ absl::Status NodeRuntime::AwaitReady() {
     CheckLoopback();
     return rejection().ok() ? CheckJoinTimeout(waiting) : rejection();
   };
-  return AwaitJoin(*node_, facts_, report, abort);
+  // An elected node has heard no other cluster during the election, so the time for a claim begins only now.
+  const Instant claims_end = executor_.Now() + TimeForClaims(files_, node_->identity().address);
+  absl::Status joined = AwaitJoin(*node_, facts_, report, abort);
+  if (joined.ok()) absl::SleepFor(claims_end - executor_.Now());
+  return joined;
 }
 
 absl::Status NodeRuntime::StartApp() {

@@ -76,6 +76,45 @@ class BootstrapTest(node.NodeTest):
         self.assertEqual(self.troupe(n2, "get", "a").stdout.strip(), "1")
         self.assertEqual(sum(member.log().count("was elected") for member in members), 1)
 
+    def test_seeds_that_have_lost_their_volumes_are_quarantined_by_the_rest_of_their_cluster(self) -> None:
+        addresses = [node.lasting_address() for _ in range(4)]
+        *seeds, survivor = members = [self.node(f"n{i}") for i in range(1, 5)]
+
+        def launch(launched: list[node.Node], *flags: str) -> None:
+            for member in launched:
+                self.launch(member, addresses[members.index(member)], addresses[:3], "--shards=4", *flags)
+
+        def all_seeds_are_quarantined() -> bool:
+            return all("is quarantined" in self.troupe(seed, "status").stdout for seed in seeds)
+
+        def form_another_cluster() -> None:
+            for seed in seeds:
+                seed.kill()
+                shutil.rmtree(seed.data_dir)
+            launch(seeds)
+
+        launch(members)
+        old_id = self.one_cluster(members)
+        survivor.pause()
+        form_another_cluster()
+        new_id = self.one_cluster(seeds)
+        self.assertNotEqual(new_id, old_id)
+        # The probation of every seed outlasts a restart, so a late claim still counts.
+        for seed in seeds:
+            seed.stop()
+        launch(seeds)
+        self.one_cluster(seeds)
+        survivor.resume()
+        node.wait_until("all seeds are quarantined", all_seeds_are_quarantined)
+        for seed in seeds:
+            self.assertEqual(self.troupe(seed, "set", "a", "1", "--timeout=1s").returncode, EXIT_UNAVAILABLE)
+            seed.stop()
+        launch(seeds, "--keep-cluster=" + new_id)
+        self.assertEqual(self.one_cluster(seeds), new_id)
+
+        form_another_cluster()
+        node.wait_until("a claim also stops a cluster that is forming", all_seeds_are_quarantined)
+
     def test_only_a_new_node_needs_as_many_addresses_as_it_expects_nodes(self):
         address, absent = node.lasting_address(), node.lasting_address()
         longer_list = ("--bootstrap-expect=1", f"--join={address},{absent}")

@@ -94,6 +94,25 @@ TEST_F(QuarantineTest, ASecondNodeEstablishesACluster) {
   EXPECT_FALSE(Quarantined());
 }
 
+TEST(ProbationTest, ElectedNodesDoNotEstablishEachOther) {
+  const auto ping_from = [](const std::string& cluster_id) {
+    return swim::Message{
+        .cluster_id = cluster_id, .from = {{"n2", "id2", 1}, "n2:1"}, .body = swim::Ping(), .gossip = {}};
+  };
+  Probation probation = Probation::BeginElected("");
+  probation.OnGossip({{"n1", "id1", 1}, "", "n1:1"}, ping_from("new"));
+  probation.OnMinute();
+  EXPECT_EQ(probation, Probation::BeginElected("")) << "it has not been admitted yet";
+  const NodeIdentity admitted{{"n1", "id1", 1}, "new", "n1:1"};
+  probation.OnGossip(admitted, ping_from("new"));
+  EXPECT_EQ(probation, Probation::BeginElected("new"));
+  Probation claimed = probation;
+  claimed.OnGossip(admitted, ping_from("old"));
+  EXPECT_TRUE(claimed.quarantined());
+  for (int minute = 0; minute < 60; ++minute) probation.OnMinute();
+  EXPECT_TRUE(probation.established());
+}
+
 TEST(ProbationTest, NotEveryMessageOfAnotherClusterIsAClaim) {
   const NodeIdentity self{{"n1", "id1", 1}, "new", "n1:1"};
   const auto after = [&](const decltype(swim::Message::body)& body) {

@@ -15,7 +15,7 @@ HAS_REMEDIES = re.compile(r"\.remedy\b|set_remedy|_remedies\.h|\bProblem\b")
 EXEMPT = [
     "while the node still runs",  # tests/process/mishaps/mishaps_test.py runs it
     "troupe pool quota POOL SIZE",  # likewise
-    "see troupe-node recover --help",  # an error at a node's start, which status never prints
+    "on that node's directory alone",  # tests/process/cluster/two_nodes_test.py runs it
     "--again` with that backup, unless",  # tests/process/backup/restore_test.py runs it
     "troupe restore --abandon",  # likewise, with the other command of that remedy
     "can take its replicas, and run",  # only in the log: status prints LostNodeRemedy instead

@@ -19,6 +19,15 @@ std::string Other(const swim::Event& event) {
   return absl::StrCat(node.name, " (id ", node.id, ", generation ", node.generation, ") at ", node.address);
 }
 
+// The only voter of a shard accepts writes by itself, so a rolled-back one may have gone another way than its standby.
+std::string ChooseOneSide(const swim::Node& self, const swim::Node& other) {
+  return absl::StrCat("if neither has a quorum with other nodes, as in a cluster of two, ", self.name, " and ",
+                      other.name,
+                      " may each have writes that the other lacks. To go on from either, stop both, run `troupe-node "
+                      "recover DATA_DIR` on that node's directory alone, and start it. Keep the other directory, and "
+                      "start its node with --join and another, empty --data-dir");
+}
+
 std::string RefusalText(const swim::Event& event) {
   switch (event.reason) {
     case swim::Event::Reason::kLaterRun:
@@ -30,8 +39,8 @@ std::string RefusalText(const swim::Event& event) {
     case swim::Event::Reason::kOutdated:
       return absl::StrCat("this data directory is a copy, or was rolled back: node ", Other(event),
                           " has seen a later state of it\n  start the node on its newest directory. If that is lost, "
-                          "keep this one, and start the node with --join and another, empty --data-dir; if the others "
-                          "have no quorum without it, see troupe-node recover --help");
+                          "keep this one, and start the node with --join and another, empty --data-dir\n  ",
+                          ChooseOneSide(event.member.node, event.other.value_or(swim::Node())));
     case swim::Event::Reason::kAhead:
       return absl::StrCat(
           "the storage nodes were rolled back, and this node remembers a later state of them: node ", Other(event),
@@ -126,7 +135,8 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
       return Problem{
           .summary = absl::StrCat("node ", event.other->name, " at ", event.other->address,
                                   " is ignored: its data directory or this node's is a copy, or was rolled back"),
-          .remedy = "stop the copy; to clone a cluster, back it up and restore it into a new one"};
+          .remedy = "stop the copy; to clone a cluster, back it up and restore it into a new one; " +
+                    ChooseOneSide(node, *event.other)};
     case Kind::kNoAnswer:
       // A member that starts again serves at once. A new node does not.
       if (cluster_id.empty()) return WaitingToJoin(event);

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/admin/placement_remedies.h"
+#include "kvstore/placement/standby_planner.h"
 
 namespace troupe {
 namespace {
@@ -60,14 +61,22 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
   const bool dividing = snapshot.dividing.contains(shard) && map_group != nullptr && conditions.HasQuorum(*map_group);
   for (const CopyState& replica : state->copies) {
     if (!replica.voter) continue;
-    const bool keeps_up =
-        conditions.IsUp(replica.node) && (dividing || (mid_move && replica.entries_behind <= kLagDuringChange));
+    const bool keeps_up = dividing || (mid_move && replica.entries_behind <= kLagDuringChange);
     ++counts.voters;
-    const bool in_sync = (replica.ready || keeps_up) && conditions.Of(replica.node) != Liveness::kFailed;
+    // A leader calls a replica ready for a while after its node has stopped.
+    const bool in_sync = (replica.ready || keeps_up) && conditions.IsUp(replica.node);
     counts.in_sync += in_sync;
     counts.unwritable += in_sync && snapshot.unwritable.contains(replica.node);
   }
   return counts;
+}
+
+bool StandbyIsInSync(const PlacementSnapshot& snapshot, const ClusterMap::Group& group,
+                     const std::optional<ShardState>& state) {
+  const uint32_t node = NodeOf(group.standby);
+  if (!snapshot.conditions.IsUp(node)) return false;
+  if (!state.has_value()) return true;  // as for voters, only the node's liveness is known then
+  return std::ranges::any_of(state->copies, [&](const CopyState& each) { return each.node == node && each.ready; });
 }
 
 void AssessMapGroup(const PlacementSnapshot& snapshot, ReplicationHealth& health) {
@@ -97,11 +106,14 @@ ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
     const VoterCounts counts = CountVoters(snapshot, shard, state, wanted);
     const bool serves = state.has_value() && !snapshot.stalled.contains(shard);
     const size_t may_fail = serves ? counts.MayFail() : 0;
-    health.wanted_replicas = std::max(health.wanted_replicas, wanted);
+    const bool wants_standby =
+        wanted == 1 && group != nullptr && health.storage_nodes > 1 && KeepsStandbys(snapshot.map);
+    const bool lacks_standby = wants_standby && !StandbyIsInSync(snapshot, *group, state);
+    health.wanted_replicas = std::max(health.wanted_replicas, wanted + (wants_standby ? 1 : 0));
     health.serving_shards += serves;
     health.fewest_voters = first ? counts.voters : std::min(health.fewest_voters, counts.voters);
     health.nodes_may_fail = first ? may_fail : std::min(health.nodes_may_fail, may_fail);
-    if (counts.in_sync < wanted) health.under_replicated.push_back(shard);
+    if (counts.in_sync < wanted || lacks_standby) health.under_replicated.push_back(shard);
   }
   AssessMapGroup(snapshot, health);
   return health;

@@ -50,15 +50,18 @@ std::string StartAgain(const std::set<std::string>& names) {
   return absl::StrCat("start ", absl::StrJoin(names, ", "), " again");
 }
 
-// Names the live voters that are behind. If there are none, the missing replicas are those that moves will add.
+// Names the live voters and standbys that are behind. If there are none, the missing replicas are those that moves will
+// add.
 std::string AwaitReplicas(const PlacementSnapshot& snapshot) {
   std::set<std::string> nodes;
   std::set<ShardId> shards;
   const auto examine = [&](ShardId shard, const std::optional<ShardState>& state) {
     // During a membership change, no replica is ready.
     if (!state.has_value() || std::ranges::none_of(state->copies, &CopyState::ready)) return;
+    const ClusterMap::Group* const group = snapshot.map.GroupFor(shard);
     for (const CopyState& replica : state->copies) {
-      if (!replica.voter || replica.ready || !snapshot.conditions.IsUp(replica.node)) continue;
+      const bool counts = replica.voter || (group != nullptr && replica.node == NodeOf(group->standby));
+      if (!counts || replica.ready || !snapshot.conditions.IsUp(replica.node)) continue;
       nodes.insert(snapshot.map.Find(replica.node)->name);
       shards.insert(shard);
     }
@@ -97,6 +100,11 @@ std::string UnderReplicationRemedy(const PlacementSnapshot& snapshot) {
   if (down.empty()) return SpaceRemedy(snapshot).value_or(AwaitReplicas(snapshot));
   if (snapshot.conditions.mass_failure || RemovalOf(snapshot, *down.begin()) != Removal::kPossible)
     return StartAgain(down);
+  // A standby's node can always be removed, but no other node is there to rebuild its replicas.
+  const auto is_live_store = [&](const ClusterMap::Node& node) {
+    return node.Stores() && snapshot.conditions.IsUp(node.number);
+  };
+  if (std::ranges::count_if(snapshot.map.nodes, is_live_store) < 2) return StartAgain(down);
   return absl::StrCat(
       StartAgain(down),
       "; otherwise the replicas are rebuilt after --replace-after, or at once with `troupe decommission ",

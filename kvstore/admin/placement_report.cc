@@ -11,6 +11,7 @@
 #include "kvstore/admin/split_report.h"
 #include "kvstore/placement/leader_planner.h"
 #include "kvstore/placement/planner.h"
+#include "kvstore/placement/standby_planner.h"
 
 namespace troupe {
 namespace {
@@ -73,6 +74,10 @@ void ReportNodes(const PlacementSnapshot& snapshot, const FinalLayout& layout, c
     if (shard == kMapShard) continue;
     for (const raft::ReplicaId member : KnownMembers(group)) ++replicas[NodeOf(member)];
     for (const uint32_t node : layout.at(shard)) ++planned[node];
+    ++replicas[NodeOf(group.standby)];
+    // A planned move ends the standby, or makes it a voter.
+    const bool voter_stays = layout.at(shard) == std::vector{NodeOf(group.target.front())};
+    if (voter_stays) ++planned[PlanStandby(snapshot.map, snapshot.conditions, shard)];
   }
   for (const auto& [shard, state] : snapshot.shards) {
     if (state.has_value()) ++leaders[state->leader];
@@ -154,7 +159,10 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
     report.add_warnings(absl::StrCat(warning.text.summary, "; ", warning.text.remedy));
   }
 
-  const bool moving = std::ranges::any_of(map.groups, [](const auto& entry) { return entry.second.Moving(); });
+  const bool moving = std::ranges::any_of(map.groups, [&](const auto& entry) {
+    const auto& [shard, group] = entry;
+    return group.Moving() || PlanStandby(map, snapshot.conditions, shard) != NodeOf(group.standby);
+  });
   const bool replicated = health.under_replicated.empty() && !health.map_group_under_replicated;
   report.set_balanced(replicated && leaders_settled && !moving && planned.empty() && !report.has_split() &&
                       !snapshot.newer_map_exists && !MembershipIsChanging(snapshot));

@@ -87,6 +87,25 @@ TEST(PlacementReportTest, TooFewNodesAreAWarningUntilEnoughHaveJoined) {
   EXPECT_EQ(Report(snapshot).under_replicated_shards_size(), kShards);
 }
 
+TEST(PlacementReportTest, TwoNodesAreUnderReplicatedUntilTheStandbysAreInSync) {
+  PlacementSnapshot snapshot = Settled(1);
+  snapshot.map.version = kStandbyVersion;
+  AddNode(snapshot, "n2");
+  EXPECT_EQ(Report(snapshot).under_replicated_shards_size(), kShards);
+  Reconcile(snapshot.map, snapshot.conditions, {});
+  for (auto& [shard, state] : snapshot.shards) state->copies.push_back({.node = 2, .ready = true});
+  EXPECT_TRUE(Report(snapshot).balanced());
+  EXPECT_EQ(Report(snapshot).nodes(1).replicas(), kShards);
+  EXPECT_EQ(Report(snapshot).nodes(1).planned_replicas(), kShards);
+  EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 0U);
+  snapshot.shards[4]->copies[1].ready = false;
+  EXPECT_THAT(Report(snapshot).under_replicated_shards(), ElementsAre(4));
+  EXPECT_THAT(UnderReplicationRemedy(snapshot), HasSubstr("wait for n2 to catch up on shard/4;"));
+  snapshot.conditions.liveness[2] = Liveness::kDown;
+  EXPECT_EQ(Report(snapshot).under_replicated_shards_size(), kShards);
+  EXPECT_EQ(UnderReplicationRemedy(snapshot), "start n2 again");
+}
+
 TEST(PlacementReportTest, WarnsOfAZoneWithAQuorum) {
   PlacementSnapshot snapshot = Settled(3);
   EXPECT_THAT(Report(snapshot).warnings(), IsEmpty());

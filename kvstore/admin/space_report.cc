@@ -29,7 +29,8 @@ void AddReportedWaits(const PlacementSnapshot& snapshot, std::vector<SpaceWait>&
       if (claim.use == SpaceUse::kRestore) waits.push_back(DescribeWait(snapshot.map, SpaceWait::RESTORE, shortage));
       const ClusterMap::Group* const group = snapshot.map.GroupFor(claim.shard);
       if (claim.use != SpaceUse::kTransfer || group == nullptr || group->ReplicaOn(node) == raft::kNobody) continue;
-      const bool is_member = std::ranges::count(KnownMembers(*group), node, NodeOf) > 0;
+      const bool is_member =
+          std::ranges::count(KnownMembers(*group), node, NodeOf) > 0 || node == NodeOf(group->standby);
       waits.push_back(DescribeWait(snapshot.map, is_member ? SpaceWait::CATCH_UP : SpaceWait::MOVE, shortage));
     }
   }

@@ -44,7 +44,7 @@ struct Comparing {
     std::vector<size_t> places;
     const std::vector<std::string> staying = routes.StayingNodesOf(id);
     for (size_t i = 0; i < nodes.size(); ++i) {
-      // A replica that has begun to leave meanwhile may never reach the mark.
+      // A replica that has begun to leave meanwhile may never reach the mark, and no write waits for a standby.
       if (!answers[i].ok() && std::ranges::count(staying, nodes[i]) == 0) continue;
       shard.copies.push_back({nodes[i], answers[i].status()});
       if (!answers[i].ok()) continue;
@@ -98,10 +98,15 @@ Future<VerifiedShard> VerifyShard(Cluster& cluster, Router& router, ShardId shar
   std::move(mark).Then(
       [&cluster, &router, shard, deadline, reply = std::move(reply)](absl::StatusOr<uint64_t> index) mutable {
         if (!index.ok()) return reply(index.status());
-        std::vector<std::string> staying = router.routes().StayingNodesOf(shard);
+        std::vector<std::string> asked = router.routes().StayingNodesOf(shard);
+        const std::shared_ptr<const ClusterMap> map = router.routes().shared_map();
+        const ClusterMap::Group* const group = map->GroupFor(shard);
+        if (group != nullptr && group->standby != raft::kNobody) {
+          asked.push_back(router.routes().NodeNameOf(group->standby));
+        }
         if (router.map().IsRetired(shard)) return reply(SplitError(shard));
         const auto comparing =
-            std::make_shared<Comparing>(router.routes(), shard, std::move(staying), *index, std::move(reply));
+            std::make_shared<Comparing>(router.routes(), shard, std::move(asked), *index, std::move(reply));
         const std::vector<std::string>& nodes = comparing->nodes;
         for (size_t i = 0; i < nodes.size(); ++i) {
           const absl::StatusOr<Address<Replica>> copy = cluster.Lookup<Replica>(ReplicaName(shard, nodes[i]));

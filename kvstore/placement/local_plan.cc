@@ -16,8 +16,9 @@ LocalPlan PlanLocalReplicas(const ClusterMap& map, uint32_t node, const Replicas
     }
     const auto tombstone = tombstones.find(shard);
     const bool erased = tombstone != tombstones.end() && wanted <= tombstone->second;
+    const bool stays = wanted == group.standby || std::ranges::count(group.target, wanted) > 0;
     // A leaving voter that has missed a split may be needed for its children's quorum.
-    const bool needed = IsChild(map, shard) ? wanted != raft::kNobody : std::ranges::count(group.target, wanted) > 0;
+    const bool needed = wanted != raft::kNobody && (stays || IsChild(map, shard));
     if (!erased && needed) plan.create[shard] = wanted;
   }
   return plan;

@@ -79,7 +79,12 @@ std::vector<NodeEvent> DescribeMapChange(const ClusterMap& before, const Cluster
     if (was.Moving() && !was.members.empty() && confirmed) {
       add(ShardName(shard), absl::StrCat("has moved to ", NodeNames(before, was.target)));
     }
-    if (group.epoch != was.epoch) {
+    if (group.standby != was.standby && group.standby != raft::kNobody) {
+      add(ShardName(shard), absl::StrCat("gets a standby replica on ", NodeNames(after, {group.standby})));
+    }
+    if (group.epoch != was.epoch && was.standby != raft::kNobody && group.target == was.target) {
+      add(ShardName(shard), absl::StrCat("gives up its standby replica on ", NodeNames(before, {was.standby})));
+    } else if (group.epoch != was.epoch) {
       add(ShardName(shard),
           absl::StrCat("begins to move from ", NodeNames(before, was.target), " to ", NodeNames(after, group.target)));
     }

@@ -256,11 +256,12 @@ void MovePlanner::SpreadOverZones(Shard& shard) {
   }
 }
 
-// A replica that was leaving the host is still there, so it needs no space. The map is small, and a full cluster needs
-// it to add nodes, but it does not go to a disk that is full already.
+// A standby, or a replica that was leaving the host, is there already and needs no space. The map is small, and a full
+// cluster needs it to add nodes, but it does not go to a disk that is full already.
 bool MovePlanner::Fits(const Shard& shard, const Host& host) {
   if (host.LacksSpaceFor(shard.id)) return false;
   if (std::ranges::count(shard.group->members, host.number, NodeOf) > 0) return true;
+  if (NodeOf(shard.group->standby) == host.number) return true;
   return !host.full && (shard.id == kMapShard || host.disk.MissingFor(shard.bytes) == 0);
 }
 

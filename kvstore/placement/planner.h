@@ -28,7 +28,8 @@ struct ReplicaMove {
 // All moves that remain once the running ones are done, the most urgent first, whether or not rebalancing is paused.
 //
 //   - A group without a quorum is left alone, so a lost shard is never recreated empty.
-//   - A group has an odd number of replicas, and loses one only if the operator has asked for that.
+//   - A group has an odd number of voters, and loses one only if the operator has asked for that. A second node gets
+//     a standby instead (standby_planner.h).
 //   - The map group has one replica, three from three storage nodes on, and five from five.
 //   - No replica moves to a disk that cannot hold it. A disk that is much fuller than another gives up its largest
 //     replicas (disk_model.h).

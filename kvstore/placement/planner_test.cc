@@ -287,12 +287,56 @@ TEST_F(DiskPlannerTest, ASplitIsOrderedWhenItFitsAndWithdrawnThroughItsShard) {
   EXPECT_EQ(map_.SplittingShard(), std::nullopt);
 }
 
-TEST_F(PlannerTest, ShardsStayOnTheFirstNodeUntilTheyCanBeReplicated) {
+TEST_F(PlannerTest, AStandbyStaysWhileItsNodeOrItsVoterIsDown) {
+  Create(2);
+  const ClusterMap before = map_;
+  for (const uint32_t node : {1, 2}) {
+    Kill(node);
+    Wait(Minutes(10));
+    Settle();
+    EXPECT_EQ(map_.groups, before.groups);
+    SetState(node, swim::State::kAlive);
+  }
+}
+
+TEST_F(PlannerTest, AStandbyLeavesThroughItsGroupBeforeAnotherIsPlaced) {
+  Create(2);
+  const raft::ReplicaId first = map_.groups.at(0).standby;
+  AdmitNodes(map_, {Add("n2")});
+  Step();
+  EXPECT_THAT(map_.groups.at(0).leaving, ElementsAre(first));
+  EXPECT_EQ(map_.groups.at(0).standby, raft::kNobody);
+  Settle();
+  EXPECT_EQ(NodeOf(map_.groups.at(0).standby), 3);
+  EXPECT_TRUE(map_.Find(2)->removed());
+  ASSERT_TRUE(Decommission(map_, Conditions(), "n2").ok());
+  Settle();
+  EXPECT_TRUE(map_.Find(3)->removed());
+}
+
+TEST_F(PlannerTest, StandbysNeedTheirClusterVersionAndAReplicationFactorAboveOne) {
+  Create(2, /*replicas=*/1);
+  EXPECT_EQ(map_.groups.at(0).standby, raft::kNobody);
+  Create(1);
+  map_.version = kStandbyVersion - 1;
+  Join(1);
+  Settle();
+  EXPECT_FALSE(map_.HasReplicas(*map_.Find(2)));
+  RaiseVersion(map_, kStandbyVersion);
+  Settle();
+  EXPECT_EQ(NodeOf(map_.groups.at(0).standby), 2);
+}
+
+TEST_F(PlannerTest, TheSecondNodeHasStandbysWhichVoteOnceThereIsAThird) {
   Create(2);
   EXPECT_EQ(Replicas(2), 0);
+  for (ShardId shard = 0; shard < 64; ++shard) EXPECT_EQ(NodeOf(map_.groups.at(shard).standby), 2);
+  const raft::ReplicaId standby = map_.groups.at(0).standby;
   Join(1);
   Step();
   EXPECT_EQ(Replicas(2), 64) << "all shards grow at once";
+  EXPECT_THAT(map_.groups.at(0).target, testing::Contains(standby)) << "it keeps its data";
+  EXPECT_EQ(map_.groups.at(0).standby, raft::kNobody);
   EXPECT_THAT(NodesOf(kMapShard), UnorderedElementsAre(1, 2, 3));
   Settle();
   ExpectBalanced();

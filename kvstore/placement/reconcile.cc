@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <set>
 #include <span>
+#include <utility>
 
 #include "kvstore/placement/leader_planner.h"
 #include "kvstore/placement/planner.h"
+#include "kvstore/placement/standby_planner.h"
 
 namespace troupe {
 namespace {
@@ -26,9 +28,15 @@ void ConfirmMoves(ClusterMap& map, const std::map<ShardId, uint64_t>& settled) {
   }
 }
 
+// The group has to confirm its target again. A standby leaves with that, unless the new target takes it over.
+void BeginChange(const ClusterMap& map, ClusterMap::Group& group) {
+  group.epoch = map.epoch + 1;
+  if (group.standby != raft::kNobody) group.leaving.push_back(std::exchange(group.standby, raft::kNobody));
+}
+
 void Retarget(ClusterMap& map, const ReplicaMove& move) {
   ClusterMap::Group& group = map.groups.at(move.shard);
-  group.epoch = map.epoch + 1;
+  BeginChange(map, group);
   if (move.from != 0) {
     group.leaving.push_back(group.ReplicaOn(move.from));
     std::erase(group.target, group.leaving.back());
@@ -84,6 +92,19 @@ bool StartMoves(ClusterMap& map, const NodeConditions& conditions) {
     started += moves.size();
   }
   return started == plan.size();
+}
+
+// A standby that has to change its node leaves first, and a later map places the next one.
+void PlaceStandbys(ClusterMap& map, const NodeConditions& conditions) {
+  for (auto& [shard, group] : map.groups) {
+    const uint32_t node = PlanStandby(map, conditions, shard);
+    if (node == NodeOf(group.standby)) continue;
+    if (group.standby == raft::kNobody) {
+      group.standby = map.NewReplicaId(node);
+    } else {
+      BeginChange(map, group);
+    }
+  }
 }
 
 // The newest node of a name is removed only by an operator: it may be the one whose volume comes back.
@@ -153,6 +174,7 @@ void Reconcile(ClusterMap& map, const NodeConditions& conditions, const std::map
   if (map.awaited_nodes > 0 && HasFormed(map, conditions)) map.awaited_nodes = 0;
   // Leaders that are balanced before the replicas are would change twice.
   const bool replicas_placed = StartMoves(map, conditions);
+  PlaceStandbys(map, conditions);
   if (replicas_placed && !map.paused) {
     BalanceLeaders(map, conditions);
   } else {

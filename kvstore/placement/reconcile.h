@@ -44,8 +44,9 @@ void AdmitNodes(ClusterMap& map, const std::vector<NodeProfile>& live);
 // Replaces the group of the lowest shard by two copies of it, for its children. A running move continues in both.
 void PublishSplit(ClusterMap& map);
 
-// Confirms the moves that are done, starts as many others as the limits allow, chooses leaders, and removes nodes that
-// have given up their last replica. `settled` has the ShardState::settled_epoch that leaders have reported.
+// Confirms the moves that are done, starts as many others as the limits allow, places standbys, chooses leaders, and
+// removes nodes that have given up their last replica. `settled` has the ShardState::settled_epoch that leaders have
+// reported.
 void Reconcile(ClusterMap& map, const NodeConditions& conditions, const std::map<ShardId, uint64_t>& settled);
 
 }  // namespace troupe

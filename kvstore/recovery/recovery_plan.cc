@@ -212,6 +212,8 @@ absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& rep
 bool IsStale(const RecoveryReport::Replica& replica, const ClusterMap& old) {
   const raft::ReplicaId id(replica.id());
   const ClusterMap::Group* group = old.GroupFor(static_cast<ShardId>(replica.shard()));
+  // A standby has no vote either, but follows its voter as closely as any follower.
+  if (group != nullptr && id == group->standby) return false;
   // A replica that is newer than the map is missing from the target too, although it is not leaving.
   const bool leaving = group != nullptr && old.Knows(id) && std::ranges::count(group->target, id) == 0;
   const bool votes = std::ranges::count(replica.voters(), replica.id()) > 0;
@@ -240,6 +242,26 @@ bool IsRolledBack(const RecoveryReport& report, const std::vector<RecoveryReport
     const uint64_t oldest_checkable = own.runs().empty() ? report.generation() + 1 : own.runs(0).generation();
     return seen.generation() >= oldest_checkable;
   });
+}
+
+// A sole voter needs nobody to accept writes, so it may have gone on from its older state. It and its standby then have
+// different histories, and choosing the better log for each shard would mix those.
+absl::Status CheckOneHistory(const RecoveryReport& rolled_back, const std::vector<RecoveryReport>& reports) {
+  for (const RecoveryReport::Replica& replica : rolled_back.replicas()) {
+    const bool is_sole_voter = replica.voters_size() == 1 && replica.voters(0) == replica.id();
+    if (!is_sole_voter || replica.shard() == kMapShard) continue;
+    for (const RecoveryReport& other : reports) {
+      const auto has_data = [&](const RecoveryReport::Replica& each) {
+        return each.shard() == replica.shard() && each.last_index() > 0;
+      };
+      if (&other == &rolled_back || std::ranges::none_of(other.replicas(), has_data)) continue;
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the directory of node ", rolled_back.node_name(), " was rolled back, so it and that of node ",
+          other.node_name(), " may each have writes that the other lacks\n  name only the one to continue from, and ",
+          "keep the other; to read both, recover each by itself and use troupe export"));
+    }
+  }
+  return absl::OkStatus();
 }
 
 // A majority of the newest log's voters intersects every quorum that could have committed more.
@@ -468,7 +490,9 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
 
   Plan plan;
   for (const RecoveryReport& report : reports) {
-    if (IsRolledBack(report, reports)) plan.add_rolled_back_nodes(report.node_name());
+    if (!IsRolledBack(report, reports)) continue;
+    if (absl::Status one = CheckOneHistory(report, reports); !one.ok()) return one;
+    plan.add_rolled_back_nodes(report.node_name());
   }
   ChooseVoters(reports, old, *shards, *map, plan);
   plan.set_highest_revision(FloorOfRecovery(HighestRevision(reports, *map), old, options));

@@ -9,12 +9,17 @@
 namespace troupe::recovery {
 namespace {
 
+bool IsStandby(const ClusterMap& map, raft::ReplicaId replica) {
+  return std::ranges::any_of(map.groups, [&](const auto& entry) { return entry.second.standby == replica; });
+}
+
 // The node's replica, if the state is complete and shows it as a member that is to stay. Otherwise kNobody.
-raft::ReplicaId StayingReplica(const RecoveryReport::State& state, uint32_t node) {
+raft::ReplicaId StayingReplica(const RecoveryReport::State& state, uint32_t node, const ClusterMap& map) {
   if (!state.damage().empty()) return raft::kNobody;
   for (const auto* members : {&state.voters(), &state.learners()}) {
     for (const uint64_t id : *members) {
-      const bool stays = state.target().empty() || std::ranges::count(state.target(), id) > 0;
+      const bool stays =
+          state.target().empty() || std::ranges::count(state.target(), id) > 0 || IsStandby(map, raft::ReplicaId(id));
       if (stays && NodeOf(raft::ReplicaId(id)) == node) return raft::ReplicaId(id);
     }
   }
@@ -31,7 +36,7 @@ MatchedStates MatchStates(const RecoveryReport& report, const ClusterMap& map) {
   size_t empty_states = 0;
   for (const RecoveryReport::State& state : report.states()) {
     if (state.is_map() || state.index() == 0) continue;
-    const raft::ReplicaId replica = StayingReplica(state, node->number);
+    const raft::ReplicaId replica = StayingReplica(state, node->number, map);
     const ShardId shard = shards.ShardOfSlot(static_cast<uint16_t>(state.first_slot()));
     if (state.shard() != 0) {
       by_shard[static_cast<ShardId>(state.shard())].push_back({&state, replica});
@@ -51,7 +56,8 @@ MatchedStates MatchStates(const RecoveryReport& report, const ClusterMap& map) {
     const raft::ReplicaId replica = newest.replica;
     if ((states.size() > 1 && report.format() < kSplitVersion) || replica == raft::kNobody) continue;
     const ClusterMap::Group* group = map.GroupFor(shard);
-    const bool leaving = group != nullptr && map.Knows(replica) && std::ranges::count(group->target, replica) == 0;
+    const bool leaving = group != nullptr && map.Knows(replica) && std::ranges::count(group->target, replica) == 0 &&
+                         replica != group->standby;
     if (!leaving) matched.usable[shard] = newest;
   }
   for (const auto& [shard, group] : map.groups) {

@@ -47,6 +47,7 @@ MembershipStep NextMembershipStep(const GroupStatus& group, const DesiredPlaceme
   std::vector<const MemberStatus*> learners;
   std::vector<const MemberStatus*> leaving;
   for (const MemberStatus& member : group.members) {
+    if (member.id == desired.standby && !member.voter) continue;
     const bool wanted = desired.Wants(member.id);
     if (!member.voter && !wanted) return {Kind::kRemove, member.id};
     if (!member.voter) learners.push_back(&member);
@@ -76,7 +77,8 @@ MembershipStep NextMembershipStep(const GroupStatus& group, const DesiredPlaceme
   for (const MemberStatus* voter : leaving) {
     if (HasQuorumAfter(group, *voter)) return {Kind::kRemove, voter->id};
   }
-  return {};
+  const bool lacks_standby = desired.standby != raft::kNobody && FindMember(group, desired.standby) == nullptr;
+  return lacks_standby ? MembershipStep{Kind::kAddLearner, desired.standby} : MembershipStep{};
 }
 
 raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement& desired, TransferReason reason) {

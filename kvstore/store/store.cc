@@ -200,8 +200,9 @@ void Store::TellOfMembers(ShardId shard, const raft::Configuration& members) con
   };
   around_.cluster.health().events().Add(
       {NodeEvent::Kind::kConfiguration, ShardName(shard),
-       absl::StrCat("has its replicas on ", names(members.voters),
-                    members.learners.empty() ? "" : absl::StrCat("; one is being made on ", names(members.learners)))});
+       absl::StrCat(
+           "has its replicas on ", names(members.voters),
+           members.learners.empty() ? "" : absl::StrCat(", and without a vote on ", names(members.learners)))});
 }
 
 void Store::Handle(RaftTick, Context& context) {
@@ -486,6 +487,7 @@ void Store::TellWanted(ShardId shard) {
   // Until a child is published, it keeps the members of the seal.
   if (group == wanted_.groups.end()) return;
   WantedCopies wanted{group->second.target, group->second.leader, group->second.epoch, {}, order};
+  wanted.standby = group->second.standby;
   if (order != split::SplitOrder::kNone) wanted.split_attempt = wanted_.split_attempt;
   for (const raft::ReplicaId replica : group->second.Replicas()) {
     if (wanted_.Find(NodeOf(replica))->state != ClusterMap::NodeState::kActive) wanted.drained.push_back(replica);

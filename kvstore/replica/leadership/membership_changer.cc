@@ -10,8 +10,20 @@ namespace {
 
 constexpr uint64_t kFirstProbeValidTicks = 2;
 
-bool HasExactly(const raft::Configuration& members, std::span<const raft::ReplicaId> voters) {
-  return members.learners.empty() && std::ranges::is_permutation(members.voters, voters);
+bool HasExactly(const raft::Configuration& members, std::span<const raft::ReplicaId> voters,
+                raft::ReplicaId standby = raft::kNobody) {
+  const std::span<const raft::ReplicaId> learners(&standby, standby == raft::kNobody ? 0 : 1);
+  return std::ranges::equal(members.learners, learners) && std::ranges::is_permutation(members.voters, voters);
+}
+
+// The log does not record the standby, so only a map that is as new as the log's target can name it.
+raft::ReplicaId DesiredStandby(const WantedCopies& wanted, const AppliedPoint& applied) {
+  if (!wanted.copies.empty()) return wanted.epoch >= applied.target.epoch ? wanted.standby : raft::kNobody;
+  // A replica that has just started, or that a split has made, keeps its standby until it is told the map.
+  const raft::Configuration& members = applied.point.configuration;
+  const bool has_standby =
+      members.learners.size() == 1 && members.voters.size() == 1 && members.voters == applied.target.voters;
+  return has_standby ? members.learners.front() : raft::kNobody;
 }
 
 raft::Proposed ProposeEmptyEntry(raft::Raft& raft) { return raft.Propose(EncodeCommand(/*clock=*/0, {})); }
@@ -25,14 +37,15 @@ bool MembershipChanger::HasNewerTarget(const AppliedPoint& applied) const {
 
 DesiredPlacement MembershipChanger::Desired(const AppliedPoint& applied) const {
   const bool from_map = applied.target.epoch == 0 || HasNewerTarget(applied);
-  return {from_map ? wanted_.copies : applied.target.voters, wanted_.leader, wanted_.drained};
+  return {from_map ? wanted_.copies : applied.target.voters, wanted_.leader, wanted_.drained,
+          DesiredStandby(wanted_, applied)};
 }
 
 bool MembershipChanger::IsIdle(const raft::Raft& raft, const AppliedPoint& applied) const {
   if (applied.sealed.has_value()) return true;  // a move continues in the children
   if (HasNewerTarget(applied)) return false;
-  const std::span<const raft::ReplicaId> voters = Desired(applied).voters;
-  return voters.empty() || HasExactly(raft.configuration(), voters);
+  const DesiredPlacement desired = Desired(applied);
+  return desired.voters.empty() || HasExactly(raft.configuration(), desired.voters, desired.standby);
 }
 
 uint64_t MembershipChanger::SettledEpoch(const raft::Raft& raft, const AppliedPoint& applied) {

@@ -1,5 +1,6 @@
 // Data directories that an operator has copied, moved, rolled back or mixed up.
 #include <algorithm>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,8 @@
 namespace troupe::sim {
 namespace {
 
+using ::testing::AllOf;
+using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
 class DirectoryTrial {
@@ -198,6 +201,56 @@ void RunSeeds(void (DirectoryTrial::*scenario)()) {
 }
 
 TEST(IdentityTest, ARolledBackNodeDoesNotVote) { RunSeeds(&DirectoryTrial::RollBack); }
+
+// The values that the node's replicas have applied.
+std::set<std::string> StoredValues(const SimCluster& cluster, const std::string& node) {
+  std::set<std::string> values;
+  const MemoryDisk& disk = *cluster.disks_by_node().at(node);
+  for (const auto& [shard, log] : disk.logs->now().logs) {
+    const MemoryState* const state = StateOf(disk.states->now(), log.copy.state);
+    if (shard == kMapShard || state == nullptr) continue;
+    for (const auto& [key, record] : state->records) values.insert(record.value);
+  }
+  return values;
+}
+
+// The sole voter needs nobody to accept writes, so it goes on from its older state until its standby is back.
+TEST(IdentityTest, ARolledBackSoleVoterAndItsStandbyKeepTheirOwnWrites) {
+  for (const uint64_t seed : SeedsToRun(6)) {
+    SCOPED_TRACE(ReplayCommand(seed));
+    SimCluster cluster(seed);
+    Random random = cluster.simulator().StreamFor("directories");
+    cluster.shards = 4;
+    const auto write = [&](const std::string& value) {
+      cluster.simulator().RunFor(absl::Seconds(10));
+      for (int key = 0; key < 12; ++key)
+        EXPECT_EQ(cluster.Set("n1", absl::StrCat(key), value).status(), absl::OkStatus());
+      cluster.simulator().RunFor(absl::Seconds(5));
+    };
+    for (const char* node : {"n1", "n2"}) cluster.Start(node);
+    write("shared");
+    if (random.PerMille(500)) cluster.Kill("n1");
+    const size_t snapshot = cluster.Snapshot("n1");
+    cluster.Start("n1");
+    write("first");
+    EXPECT_THAT(StoredValues(cluster, "n2"), ElementsAre("first"));
+    cluster.Kill("n2");
+    cluster.Remount("n1", snapshot);
+    cluster.Start("n1");
+    write("second");
+    cluster.Start("n2");
+    for (int start = 0; start < 3; ++start) {
+      cluster.Start("n1");
+      cluster.simulator().RunFor(absl::Seconds(10));
+      EXPECT_THAT(cluster.refused("n1"), AllOf(HasSubstr("rolled back"), HasSubstr("To go on from either")));
+    }
+    EXPECT_THAT(StoredValues(cluster, "n2"), ElementsAre("first"));
+    cluster.Kill("n2");
+    cluster.Start("n1");
+    cluster.simulator().RunFor(absl::Seconds(10));
+    EXPECT_THAT(StoredValues(cluster, "n1"), ElementsAre("second"));
+  }
+}
 
 TEST(IdentityTest, AClusterAndItsCloneKeepTheirOwnValues) { RunSeeds(&DirectoryTrial::StartClonesFirst); }
 

@@ -98,7 +98,9 @@ std::string DifferenceFromMap(const ClusterMap& map, const DisksByNode& disks) {
   std::map<std::string, size_t> replicas;
   for (const auto& [shard, group] : map.groups) {
     const MemoryState* first = nullptr;
-    for (const raft::ReplicaId replica : group.target) {
+    std::vector<raft::ReplicaId> placed = group.target;
+    if (group.standby != raft::kNobody) placed.push_back(group.standby);
+    for (const raft::ReplicaId replica : placed) {
       const std::string& node = map.Find(NodeOf(replica))->name;
       const std::string which = absl::StrCat("replicas: that of shard ", shard, " on ", node);
       ++replicas[node];

@@ -12,7 +12,8 @@ flock 9
 
 built=$root/clients-$(cat install.sh go35/*.* go35/watch/* jetcd/* node/*.js* | sha256sum | cut -c-16)
 if [[ ! -e $built.complete ]]; then
-  (cd go35 && go build -buildvcs=false -o "$built/go35" . && go build -buildvcs=false -o "$built/go35-watch" ./watch) >&2
+  (cd go35 && go build -buildvcs=false -o "$built/go35" .) >&2
+  (cd go35 && go build -buildvcs=false -o "$built/go35-watch" ./watch) >&2
   mvn --batch-mode --quiet --file jetcd -Dto="$built/jetcd" dependency:copy-dependencies >&2
   javac -cp "$built/jetcd/dependency/*" -d "$built/jetcd" jetcd/*.java >&2
   cp -r node "$built/"

@@ -71,6 +71,16 @@ class TransactionTest(Scenario):
         self.assertEqual([each.bytes("value") for each in second["results"]], [b"new", b"7"])
         self.assertEqual(self.values(), [b"", b"new", b"7"])
 
+    def test_a_transaction_compares_numbers(self) -> None:
+        a, b, _ = self.keys
+        txn = {**self.transfer(a, b), "compare": [{"key": a, "above": "9"}, {"key": b, "above": "-1"}]}
+        self.sdk.call("set", key=a, value=b"10")
+        self.assertTrue(self.sdk.call("txn", **txn)["succeeded"])
+        self.assertFalse(self.sdk.call("txn", **txn)["succeeded"])
+        self.assertEqual(self.values(), [b"9", b"1", b""])
+        self.sdk.call("set", key=a, value=b"no number")
+        self.assert_fails(self.sdk.send("txn", **txn), "FAILED_PRECONDITION")
+
     def test_a_step_that_fails_leaves_all_shards_unchanged(self) -> None:
         a, b, _ = self.keys
         self.sdk.call("set", key=b, value=b"no number")

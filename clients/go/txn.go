@@ -25,7 +25,7 @@ const (
 	Greater  = Relation(kvv1.TxnRequest_Compare_GREATER)
 )
 
-// Compare is made by CompareVersion or CompareValue.
+// Compare is made by CompareVersion, CompareValue or CompareNumber.
 type Compare struct{ wire *kvv1.TxnRequest_Compare }
 
 // CompareVersion compares a key's version, which is 0 for a missing key.
@@ -38,6 +38,13 @@ func CompareVersion(key string, relation Relation, version uint64) Compare {
 func CompareValue(key string, relation Relation, value []byte) Compare {
 	return Compare{&kvv1.TxnRequest_Compare{Key: []byte(key), Relation: kvv1.TxnRequest_Compare_Relation(relation),
 		Target: &kvv1.TxnRequest_Compare_Value{Value: value}}}
+}
+
+// CompareNumber compares a key's value as an integer, as OpIncrement reads it. A missing key counts as 0, and a value
+// that is not an integer fails the Txn.
+func CompareNumber(key string, relation Relation, number int64) Compare {
+	return Compare{&kvv1.TxnRequest_Compare{Key: []byte(key), Relation: kvv1.TxnRequest_Compare_Relation(relation),
+		Target: &kvv1.TxnRequest_Compare_Number{Number: number}}}
 }
 
 type txnOperation = kvv1.TxnRequest_Operation

@@ -605,7 +605,12 @@ class Driver:
         return {"entries": entries}
 
     async def do_txn(self, c: Command) -> Json:
-        compare = [txn.version(each.data("key"), "==", int(each["version"])) for each in c["compare"]]
+        compare = [
+            txn.number(each.data("key"), ">", int(each["above"]))
+            if "above" in each
+            else txn.version(each.data("key"), "==", int(each["version"]))
+            for each in c["compare"]
+        ]
         success, failure = ([txn_operation(each) for each in c[branch]] for branch in ("success", "failure"))
         done = await self.call(c, self.client.txn, compare, success, failure)
         return {"succeeded": done.succeeded, "results": [{"value": each.value} for each in done.results]}

@@ -122,8 +122,10 @@ void RunTransaction(Router& router, TxnWriter& writer, const kv::v1::TxnRequest&
   absl::StatusOr<WriteKeys> transaction = TransactionOf(request);
   if (!transaction.ok()) return done(transaction.status());
   if (std::ranges::any_of(request.compare(), &kv::v1::TxnRequest::Compare::has_number)) {
+    const std::shared_ptr<const ClusterMap> map = router.routes().shared_map();
+    if (map->epoch == 0) return done(absl::UnavailableError("this node does not know the cluster's version yet"));
     // A replica of the previous release would compare the values as bytes.
-    absl::Status possible = RequireVersion(router.map().version, kNumberComparisonVersion, "comparing numbers");
+    absl::Status possible = RequireVersion(map->version, kNumberComparisonVersion, "comparing numbers");
     if (!possible.ok()) return done(possible);
   }
   auto finish = [&router, key = transaction->writes.front().key, one_tag = HasOneTag(*transaction),

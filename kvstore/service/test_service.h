@@ -43,8 +43,9 @@ class LoneStoreFixture : public ::testing::Test {
     store_ = system_->Spawn<Store>(SpawnOptions{}, around);
   }
 
-  void GiveRoutesAMap() {
-    ClusterMap map{.epoch = 1, .nodes = {{.number = kFounder, .name = "n1"}}};
+  void GiveRoutesAMap(uint64_t epoch = 1, uint32_t version = kOldestServingVersion) {
+    ClusterMap map{.epoch = epoch, .nodes = {{.number = kFounder, .name = "n1"}}};
+    map.version = version;
     for (ShardId shard = 0; shard < map_.size(); ++shard) map.groups[shard] = {};
     map.groups[kMapShard] = {};
     routes_.SetMap(std::move(map));

@@ -83,6 +83,23 @@ TEST_F(TxnTest, ComparesVersionsAndValues) {
   EXPECT_FALSE(Holds("key: 'missing' relation: NOT_EQUAL value: 'm'"));
 }
 
+TEST_F(TxnTest, ComparesNumbersAsIncrementsReadThem) {
+  EXPECT_EQ(Txn("compare { key: 'k' number: 0 }").status().code(), StatusCode::kFailedPrecondition);
+  GiveRoutesAMap(/*epoch=*/2, kNumberComparisonVersion);
+  ASSERT_TRUE(Set("k", "9").ok());
+  EXPECT_TRUE(Holds("key: 'k' relation: LESS number: 10"));
+  EXPECT_TRUE(Holds("key: 'k' relation: GREATER number: -10"));
+  EXPECT_TRUE(Holds("key: 'missing' number: 0"));
+  ASSERT_TRUE(Set("k", std::string(5000, '0') + "9").ok());
+  EXPECT_TRUE(Holds("key: 'k' number: 9"));
+  for (const char* value : {"", "9.5", "9223372036854775808"}) {
+    ASSERT_TRUE(Set("k", value).ok());
+    EXPECT_EQ(Txn("compare { key: 'k' number: 9 } failure { delete { key: 'k' } }").status().code(),
+              StatusCode::kFailedPrecondition);
+    EXPECT_TRUE(Get("k").ok());
+  }
+}
+
 TEST_F(TxnTest, ARefusedTransactionChangesNothing) {
   ASSERT_TRUE(Set("{t}large", std::string(kMaxTxnResultBytes + 1, 'x')).ok());
   const uint64_t revision = Set("{t}a", "old")->revision();

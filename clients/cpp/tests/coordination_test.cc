@@ -42,7 +42,7 @@ TEST_F(SingleNodeTest, ATxnCarriesEveryStepAndIsRetriedWithTheSameId) {
                  answer);
   });
   Txn txn;
-  txn.If(Txn::Missing("a"), Txn::Exists("b"), Txn::Version("c") > 3, Txn::Value("d") < "x")
+  txn.If(Txn::Missing("a"), Txn::Exists("b"), Txn::Version("c") > 3, Txn::Value("d") < "x", Txn::Number("n") > -1)
       .Then(Txn::Get("e"), Txn::Put("f", "1", absl::Seconds(2)), Txn::PutWithLease("g", "2", 9))
       .Else(Txn::Delete("h"), Txn::DeletePrefix("i"), Txn::Increment("j", -5));
   const Txn::Result result = client_.Commit(txn, kPatient).Wait().value();
@@ -59,6 +59,7 @@ TEST_F(SingleNodeTest, ATxnCarriesEveryStepAndIsRetriedWithTheSameId) {
   kv::v1::TxnRequest expected;
   Parse(R"(compare { key: 'a' version: 0 } compare { key: 'b' relation: NOT_EQUAL version: 0 }
            compare { key: 'c' relation: GREATER version: 3 } compare { key: 'd' relation: LESS value: 'x' }
+           compare { key: 'n' relation: GREATER number: -1 }
            success { get { key: 'e' } } success { put { key: 'f' value: '1' ttl_ms: 2000 } }
            success { put { key: 'g' value: '2' lease: 9 } }
            failure { delete { key: 'h' } } failure { delete { key: 'i' prefix: true } }

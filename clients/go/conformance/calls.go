@@ -236,7 +236,11 @@ func bytesOf(data []byte) []byte { return append([]byte{}, data...) }
 func txn(ctx context.Context, client *troupe.Client, c command) (object, error) {
 	request := troupe.Txn{Then: txnOps(c.Success), Else: txnOps(c.Failure)}
 	for _, compare := range c.Compare {
-		request.If = append(request.If, troupe.CompareVersion(compare.key(), troupe.Equal, compare.keyVersion()))
+		test := troupe.CompareVersion(compare.key(), troupe.Equal, compare.keyVersion())
+		if compare.Above != nil {
+			test = troupe.CompareNumber(compare.key(), troupe.Greater, *compare.Above)
+		}
+		request.If = append(request.If, test)
 	}
 	result, err := client.Txn(ctx, request)
 	results := []object{}

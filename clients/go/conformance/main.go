@@ -41,6 +41,7 @@ type command struct {
 	IfVersion *uint64 `json:"if_version,string"`
 	IfAbsent  bool    `json:"if_absent"`
 	By        int64   `json:",string"`
+	Above     *int64  `json:",string"`
 	// That of a key as a string, or that of a workflow's code as a number.
 	Version          json.Number
 	Compare          []command

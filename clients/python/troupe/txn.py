@@ -36,8 +36,13 @@ def version(key: Data, relation: Relation, operand: int) -> Compare:
 
 
 def value(key: Data, relation: Relation, operand: Data) -> Compare:
-    """No relation holds for a missing key."""
+    """Compares bytes, so b"10" is less than b"9". No relation holds for a missing key."""
     return Compare(key=to_bytes(key, "key"), relation=_RELATIONS[relation], value=to_bytes(operand, "operand"))
+
+
+def number(key: Data, relation: Relation, operand: int) -> Compare:
+    """Compares integers. A missing key counts as 0, and a value that is not an integer fails the transaction."""
+    return Compare(key=to_bytes(key, "key"), relation=_RELATIONS[relation], number=to_int64(operand, "operand"))
 
 
 def get(key: Data) -> Operation:

@@ -45,7 +45,7 @@ export interface Command {
   reverse?: boolean;
   snapshot?: boolean;
   count?: number;
-  compare: { key: string; version: string }[];
+  compare: ({ key: string; version: string } | { key: string; above: string })[];
   success: Operation[];
   failure: Operation[];
   initial: object | boolean;
@@ -268,7 +268,11 @@ const handlers: Record<string, Handler> = {
   },
   next: (c) => take(known(scans, c.stream), c.count),
   txn(c, options) {
-    const compare = c.compare.map(({ key, version }) => ({ key: decode(key), version: BigInt(version) }));
+    const compare = c.compare.map((each) =>
+      "above" in each
+        ? { key: decode(each.key), relation: ">" as const, number: BigInt(each.above) }
+        : { key: decode(each.key), version: BigInt(each.version) },
+    );
     return client.kv.txn(
       { compare, success: c.success.map(operationOf), failure: c.failure.map(operationOf) },
       options,

@@ -10,8 +10,14 @@ import { type Bytes, bytes, uint64 } from "./values.js";
 
 const RELATIONS = { "=": Relation.EQUAL, "!=": Relation.NOT_EQUAL, "<": Relation.LESS, ">": Relation.GREATER };
 
-/** The key is on the left of the relation, which is "=" by default. A missing key has version 0n, and no value. */
-export type Comparison = { key: Bytes; relation?: keyof typeof RELATIONS } & ({ version: bigint } | { value: Bytes });
+/**
+ * The key is on the left of the relation, which is "=" by default. `value` compares bytes, and `number` integers. A
+ * missing key has version 0n, the number 0n, and no value. A value that is not an integer fails a test of `number`,
+ * and with it the whole transaction.
+ */
+export type Comparison = { key: Bytes; relation?: keyof typeof RELATIONS } & (
+  { version: bigint } | { value: Bytes } | { number: bigint }
+);
 
 /** A prefix to delete must contain a whole {tag}, which all keys of the transaction then need. */
 export type TxnOperation =
@@ -36,14 +42,10 @@ export interface TxnResult {
 function encodeComparison(comparison: Comparison, name: string): MessageInitShape<typeof TxnRequest_CompareSchema> {
   const relation = comparison.relation ?? "=";
   if (!Object.hasOwn(RELATIONS, relation)) invalid(`${name}.relation must be =, !=, < or >, not ${relation}`);
-  return {
-    key: bytes(`${name}.key`, comparison.key),
-    relation: RELATIONS[relation],
-    target:
-      "version" in comparison
-        ? { case: "version", value: comparison.version }
-        : { case: "value", value: bytes(`${name}.value`, comparison.value) },
-  };
+  const left = { key: bytes(`${name}.key`, comparison.key), relation: RELATIONS[relation] };
+  if ("version" in comparison) return { ...left, target: { case: "version", value: comparison.version } };
+  if ("number" in comparison) return { ...left, target: { case: "number", value: comparison.number } };
+  return { ...left, target: { case: "value", value: bytes(`${name}.value`, comparison.value) } };
 }
 
 function encodeOperation(operation: TxnOperation, name: string): MessageInitShape<typeof TxnRequest_OperationSchema> {

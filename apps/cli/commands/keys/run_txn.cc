@@ -155,8 +155,10 @@ Command DefineTxn() {
           .details =
               "If every --if comparison holds, the --then operations run. Otherwise the --else operations run,\n"
               "and the exit code is 1. Each flag may be repeated, and its words are quoted as in help values.\n\n"
-              "A TEST is one of these. Values compare as bytes, and != < > may stand in place of =.\n"
-              "  value KEY = VALUE\n"
+              "A TEST is one of these, and != < > may stand in place of =.\n"
+              "  value KEY = VALUE  compares bytes, but refuses < and > with an integer\n"
+              "  number KEY = N     compares integers; a missing key counts as 0, as in incr\n"
+              "  bytes KEY = VALUE  compares bytes, whatever they look like\n"
               "  version KEY = N\n"
               "  exists KEY\n"
               "  missing KEY\n\n"
@@ -171,7 +173,7 @@ Command DefineTxn() {
               "   \"then\": [{\"op\": \"set\", \"key\": \"k\", \"value\": \"v\"}],\n"
               "   \"else\": [{\"op\": \"get\", \"key\": \"k\"}]}",
           .examples =
-              "txn --if 'version a = 3' --then 'incr a -30' --then 'incr b 30'\n"
+              "txn --if 'number a > 29' --then 'incr a -30' --then 'incr b 30'\n"
               "txn transfer.json -o json"};
 }
 

@@ -26,17 +26,28 @@ absl::StatusOr<Txn::Compare> CompareFromWords(const Statement& words, const TxnV
   const std::string& subject = words[0].text;
   if (words.size() == 2 && subject == "exists") return Txn::Exists(words[1].text);
   if (words.size() == 2 && subject == "missing") return Txn::Missing(words[1].text);
-  if (words.size() != 4 || (subject != "value" && subject != "version")) {
+  const bool as_bytes = subject == "value" || subject == "bytes";
+  if (words.size() != 4 || (!as_bytes && subject != "number" && subject != "version")) {
     return absl::InvalidArgumentError(
-        "expected value KEY = VALUE, version KEY = N, exists KEY or missing KEY, with spaces between the words");
+        "expected value KEY = VALUE, number KEY > N, version KEY = N, exists KEY or missing KEY, with spaces between "
+        "the words");
   }
   const std::optional<Txn::Compare::Relation> relation = ParseTxnRelation(words[2].text);
   if (!relation.has_value()) {
     return absl::InvalidArgumentError(Quoted(words[2].text, kMaxShownFlagBytes) + " is not =, !=, < or >");
   }
-  if (subject == "value") {
+  if (subject == "number") {
+    const std::optional<int64_t> number = ParseTxnNumber<int64_t>(words[3].text);
+    if (!number.has_value()) return absl::InvalidArgumentError("N is a whole number that fits in 64 bits");
+    return Txn::Compare{words[1].text, *relation, *number};
+  }
+  if (as_bytes) {
     absl::StatusOr<std::string> value = read_value(words[3]);
     if (!value.ok()) return value.status();
+    if (subject == "value" && OrdersAnInteger(*relation, *value)) {
+      return absl::InvalidArgumentError(
+          "as bytes, 10 is less than 9; instead of value, write number to compare integers, or else bytes");
+    }
     return Txn::Compare{words[1].text, *relation, *std::move(value)};
   }
   const std::optional<uint64_t> version = ParseTxnNumber<uint64_t>(words[3].text);
@@ -129,6 +140,12 @@ std::optional<Txn::Compare::Relation> ParseTxnRelation(std::string_view text) {
   if (text == "<") return Relation::kLess;
   if (text == ">") return Relation::kGreater;
   return std::nullopt;
+}
+
+bool OrdersAnInteger(Txn::Compare::Relation relation, std::string_view value) {
+  if (relation != Txn::Compare::Relation::kLess && relation != Txn::Compare::Relation::kGreater) return false;
+  if (value.starts_with('-') || value.starts_with('+')) value.remove_prefix(1);
+  return !value.empty() && value.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
 }  // namespace troupe

@@ -30,9 +30,9 @@ std::string Describe(const absl::StatusOr<Txn>& txn) {
   constexpr const char* kRelations[] = {"=", "!=", "<", ">"};
   std::string text;
   for (const Txn::Compare& each : txn->compares()) {
-    const auto* const version = std::get_if<uint64_t>(&each.target);
-    absl::StrAppend(&text, each.key, kRelations[static_cast<int>(each.relation)],
-                    version != nullptr ? absl::StrCat("v", *version) : std::get<std::string>(each.target), " ");
+    constexpr const char* kTargets[] = {"v", "", "n"};
+    absl::StrAppend(&text, each.key, kRelations[static_cast<int>(each.relation)], kTargets[each.target.index()],
+                    std::visit([](const auto& target) { return absl::StrCat(target); }, each.target), " ");
   }
   return absl::StrCat(text, "? ", Describe(txn->success()), ": ", Describe(txn->failure()));
 }
@@ -74,6 +74,17 @@ TEST(TxnInputTest, JsonExpressesTheSame) {
                {"op": "incr", "key": "c", "by": -3}, {"op": "incr", "key": "c"},
                {"op": "del", "key": "{t}", "prefix": true}]})"),
             kEveryStep);
+}
+
+TEST(TxnInputTest, AnIntegerIsOrderedOnlyAsANumberOrByNameAsBytes) {
+  const std::string expected = "a>n-29 b<10 c=10 ? : ";
+  EXPECT_EQ(FromFlags({"--if=number a > -29", "--if=bytes b < 10", "--if=value c = 10"}), expected);
+  EXPECT_EQ(FromJson(R"({"if": [{"key": "a", "op": ">", "number": -29}, {"key": "b", "op": "<", "bytes": "10"},
+                                {"key": "c", "value": "10"}]})"),
+            expected);
+  EXPECT_THAT(FromFlags({"--if=value a < -5"}), testing::HasSubstr("write number"));
+  EXPECT_THAT(FromFlags({"--if=number a < 1.5"}), testing::HasSubstr("whole number"));
+  EXPECT_THAT(FromJson(R"({"if": [{"key": "a", "op": ">", "value": "29"}]})"), testing::HasSubstr(R"(write "number")"));
 }
 
 TEST(TxnInputTest, FlagsThatWouldBeMisreadAreRejected) {

@@ -107,15 +107,25 @@ Txn::Compare CompareFromJson(TxnItemFields& fields) {
   const std::optional<bool> exists = fields.Bool("exists");
   const std::optional<uint64_t> version = fields.Number<uint64_t>("version");
   std::optional<std::string> value = fields.Bytes("value");
-  if (int{exists.has_value()} + int{version.has_value()} + int{value.has_value()} != 1) {
-    fields.Fail("key", R"(needs exactly one of "value", "version" and "exists")");
+  std::optional<std::string> bytes = fields.Bytes("bytes");
+  const std::optional<int64_t> number = fields.Number<int64_t>("number");
+  const int targets = int{exists.has_value()} + int{version.has_value()} + int{value.has_value()} +
+                      int{bytes.has_value()} + int{number.has_value()};
+  if (targets != 1) {
+    fields.Fail("key", R"(needs exactly one of "value", "number", "bytes", "version" and "exists")");
     return compare;
   }
   if (exists.has_value()) return *exists ? Txn::Exists(compare.key) : Txn::Missing(compare.key);
   const std::optional<Txn::Compare::Relation> relation = ParseTxnRelation(fields.Text("op").value_or("="));
   if (!relation.has_value()) fields.Fail("op", "must be =, !=, < or >");
   compare.relation = relation.value_or(Txn::Compare::Relation::kEqual);
+  if (value.has_value() && OrdersAnInteger(compare.relation, *value)) {
+    fields.Fail("value",
+                R"(compares bytes, so 10 is less than 9; write "number" to compare integers, or else "bytes")");
+  }
   if (version.has_value()) compare.target = *version;
+  if (number.has_value()) compare.target = *number;
+  if (bytes.has_value()) compare.target = *std::move(bytes);
   if (value.has_value()) compare.target = *std::move(value);
   return compare;
 }

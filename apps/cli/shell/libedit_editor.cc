@@ -30,6 +30,31 @@ void UseUtf8() {
   setlocale(LC_CTYPE, "C.UTF-8");
 }
 
+bool IsRegularFile(const std::string& path) {
+  std::error_code error;
+  return std::filesystem::is_regular_file(path, error);
+}
+
+// Writes `lines` to the history file, which is opened with `mode`: O_APPEND or O_TRUNC. A failure costs only the
+// history.
+void SaveHistory(History* lines, const std::string& path, int mode) {
+  // Users link the file to a device such as /dev/null, whose permissions are not ours to change.
+  if (std::error_code error; std::filesystem::exists(path, error) && !IsRegularFile(path)) return;
+  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | mode, 0600);
+  if (fd < 0) return;
+  // A file from before may be open to other users.
+  FILE* const file = fchmod(fd, 0600) == 0 ? fdopen(fd, "a") : nullptr;
+  if (file == nullptr) {
+    close(fd);
+    return;
+  }
+  // libedit writes the file's header only at position 0.
+  std::fseek(file, 0, SEEK_END);
+  HistEvent event;
+  history(lines, &event, H_SAVE_FP, file);
+  std::fclose(file);
+}
+
 std::string CommonBeginning(const std::vector<std::string>& words) {
   std::string common = words[0];
   for (const std::string& word : words) {
@@ -50,7 +75,11 @@ class LibeditEditor final : public LineEditor {
     HistEvent event;
     history(history_, &event, H_SETSIZE, kHistoryLines);
     history(history_, &event, H_SETUNIQUE, 1);
-    if (!history_file_.empty()) history(history_, &event, H_LOAD, history_file_.c_str());
+    if (IsRegularFile(history_file_)) {
+      // Prompts only append, so the file is trimmed here. Lines after a damaged header would never be loaded.
+      const int lines = history(history_, &event, H_LOAD, history_file_.c_str());
+      if (lines < 0 || lines > kHistoryLines) SaveHistory(history_, history_file_, O_TRUNC);
+    }
     el_set(editor_, EL_CLIENTDATA, this);
     el_set(editor_, EL_EDITOR, "emacs");
     el_set(editor_, EL_HIST, history, history_);
@@ -134,16 +163,12 @@ class LibeditEditor final : public LineEditor {
       std::filesystem::create_directories(directory, error);
       std::filesystem::permissions(directory, std::filesystem::perms::owner_all, error);
     }
-    const int fd = open(history_file_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0) return;
-    // A file from before may be open to other users.
-    if (fchmod(fd, 0600) != 0) {
-      close(fd);
-      return;
-    }
-    FILE* const file = fdopen(fd, "w");
-    history(history_, &event, H_SAVE_FP, file);
-    std::fclose(file);
+    // Other prompts write to the same file, so only this line is added.
+    History* const added = history_init();
+    history(added, &event, H_SETSIZE, 1);
+    history(added, &event, H_ENTER, line.c_str());
+    SaveHistory(added, history_file_, O_APPEND);
+    history_end(added);
   }
 
  private:
@@ -189,10 +214,22 @@ class LibeditEditor final : public LineEditor {
   }
 
   static unsigned char OnCtrlZ(EditLine* editor, int) {
-    Self(editor)->MarkPastes(false);
-    kill(getpid(), SIGTSTP);
-    Self(editor)->MarkPastes(true);
-    return CC_REFRESH;
+    LibeditEditor* const self = Self(editor);
+    self->MarkPastes(false);
+    std::fputs("^Z\n", self->screen_);
+    std::fflush(self->screen_);
+    // libedit's handler would restore the terminal only once in a line, and may return before the process has stopped.
+    el_set(editor, EL_PREP_TERM, 0);
+    struct sigaction stop = {}, former = {};
+    stop.sa_handler = SIG_DFL;
+    sigaction(SIGTSTP, &stop, &former);
+    kill(0, SIGTSTP);  // the whole job, as the terminal would
+    sigaction(SIGTSTP, &former, nullptr);
+    el_set(editor, EL_PREP_TERM, 1);
+    self->MarkPastes(true);
+    // The shell has used the screen meanwhile, so the whole line is drawn again.
+    el_set(editor, EL_REFRESH);
+    return CC_NORM;
   }
 
   static unsigned char OnTab(EditLine* editor, int) { return Self(editor)->Complete(); }

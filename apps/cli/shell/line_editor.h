@@ -44,12 +44,12 @@ class LineEditor {
   virtual Outcome ReadAnswer(const std::string& prompt, std::string& line) { return Read(prompt, line); }
   // Drops the lines of a paste that have not been read yet.
   virtual void DiscardPaste() {}
-  // Adds a line to the history that the user can go back through, and saves the history.
+  // Adds a line to the history that the user can go back through, and appends it to the history file.
   virtual void Remember(const std::string& line) = 0;
 };
 
 // An editor made of libedit, on standard input. Keeps the last 1,000 lines in `history_file`, which only its owner may
-// read; keeps none when the name is empty or the file cannot be written.
+// read; keeps none when the name is empty, or the file is not a regular one or cannot be written.
 std::unique_ptr<LineEditor> NewLibeditEditor(std::string history_file);
 
 }  // namespace troupe

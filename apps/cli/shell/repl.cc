@@ -268,6 +268,7 @@ void RunRepl(Session& session, LineEditor& editor) {
 }
 
 std::string HistoryFile(const std::function<const char*(const char*)>& environment) {
+  if (const char* const off = environment("TROUPE_NO_HISTORY"); off != nullptr && off[0] != '\0') return "";
   const char* const state = environment("XDG_STATE_HOME");
   // The XDG specification says that a relative path there is to be ignored.
   if (state != nullptr && state[0] == '/') return absl::StrCat(state, "/troupe/history");

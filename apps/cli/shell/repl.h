@@ -21,7 +21,8 @@ void RunRepl(Session& session, LineEditor& editor);
 Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl control,
                     VirtualActorApi* virtual_actors = nullptr);
 
-// $XDG_STATE_HOME/troupe/history, else ~/.local/state/troupe/history; empty when neither is known.
+// $XDG_STATE_HOME/troupe/history, else ~/.local/state/troupe/history; empty when neither is known, or with
+// TROUPE_NO_HISTORY.
 std::string HistoryFile(const std::function<const char*(const char*)>& environment);
 
 }  // namespace troupe

@@ -103,6 +103,19 @@ class LineTest(ReplTest):
         self.enter("get a", r"\(not found\)")
         self.leave()
 
+    def test_the_line_is_drawn_again_after_ctrl_z_and_fg(self) -> None:
+        # This shell has job control, and resumes the CLI each time that it stops.
+        resume = '"$@"' + 2 * "; echo suspended; fg >/dev/null" + "; exit"
+        screen = self.start_repl(wrapper=["bash", "-mc", resume, "bash"])
+        screen.send("set a 1")
+        screen.expect("set a 1")
+        for _ in range(2):
+            screen.send("\x1a")
+            screen.expect("suspended\r\n")
+            screen.expect(PROMPT + "set a 1")
+        self.enter("2", "OK")
+        self.assertEqual(self.value(b"a"), b"12")
+
     def test_ctrl_c_ends_a_command_that_waits_and_not_the_session(self):
         screen = self.start_repl()
         self.enter("set a 1", "OK")
@@ -398,6 +411,41 @@ class HistoryTest(ReplTest):
         os.chmod(self.history, 0o644)
         self.enter("get secret", '"1"')
         self.assertEqual(stat.S_IMODE(os.stat(self.history).st_mode), 0o600)
+
+    def remembered(self) -> list[str]:
+        return pathlib.Path(self.history).read_text().replace("\\040", " ").splitlines()[1:]
+
+    def test_two_prompts_keep_each_others_lines(self) -> None:
+        first, second = self.start_repl(), self.start_repl()
+        for self.screen, line in ((first, "set a 1"), (second, "set b 2"), (first, "set c 3")):
+            self.enter(line, "OK")
+        self.assertEqual(self.remembered(), ["set a 1", "set b 2", "set c 3"])
+
+    def test_the_history_is_trimmed_at_the_start(self) -> None:
+        self.start_repl()
+        self.enter("set a 1", "OK")
+        with open(self.history, "a") as file:
+            file.writelines(f"{i}\n" for i in range(1200))
+        self.start_repl()
+        self.assertEqual(self.remembered(), [str(i) for i in range(200, 1200)])
+
+    def test_a_device_in_place_of_the_history_keeps_its_mode(self) -> None:
+        # A terminal of our own stands in for /dev/null. With Ctrl-D, it too reads as empty.
+        ours, device = os.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, device)
+        os.write(ours, b"\x04")
+        os.fchmod(device, 0o620)
+        os.makedirs(os.path.dirname(self.history))
+        os.symlink(os.ttyname(device), self.history)
+        self.start_repl()
+        self.enter("set a 1", "OK")
+        self.assertEqual(stat.S_IMODE(os.fstat(device).st_mode), 0o620)
+
+    def test_a_variable_turns_the_history_off(self) -> None:
+        self.start_repl(wrapper=["env", "TROUPE_NO_HISTORY=1"])
+        self.enter("set a 1", "OK")
+        self.assertFalse(os.path.exists(self.history))
 
     def test_a_history_that_cannot_be_written_harms_nothing(self):
         open(os.path.join(self.directory, "state"), "w").close()

@@ -58,8 +58,7 @@ absl::Status ActorBackup::Flush() {
   if (++files_ > kMaxActorFiles) {
     return absl::OutOfRangeError(
         "the durable actors, topics and keyspaces exceed the 35,000 files of 4 MiB (about 135 GiB) that a backup can "
-        "hold; truncate journals or topics, compact keyspaces, or save the native keys alone with `troupe export "
-        "--snapshot`");
+        "hold; truncate journals or topics, compact keyspaces, or save the native keys alone with `troupe export`");
   }
   absl::StatusOr<BackupFile> written = writer_.WriteSystemRows(pending_, std::exchange(pending_rows_, 0));
   if (!written.ok()) return written.status();

@@ -23,7 +23,7 @@ class Exporter {
         progress_(call.print.console(), "exported") {}
 
   ExitCode Run() {
-    const ExitCode code = call_.invocation.Has("--snapshot") ? PrintSnapshot() : PrintPages();
+    const ExitCode code = WantsSnapshot(call_.invocation) ? PrintSnapshot() : PrintPages();
     if (code == ExitCode::kDone && leased_keys_ != 0) {
       call_.print.Note(
           absl::StrCat("exported ", Counted(progress_.keys(), "key", "keys"), SkippedLeasedKeys(leased_keys_)));
@@ -50,7 +50,7 @@ class Exporter {
         if (progress_.keys() > 0) {
           call_.print.Note(absl::StrCat(Grouped(progress_.keys()), " keys are out; for the others: export",
                                         prefix_.empty() ? "" : " " + AsWord(prefix_),
-                                        " --after=", Harmless(query.page_token)));
+                                        " --no-snapshot --after=", Harmless(query.page_token)));
         }
         return call_.print.Failed(page.status(), Effect::kReads);
       }
@@ -65,19 +65,7 @@ class Exporter {
   }
 
   ExitCode PrintSnapshot() {
-    const auto print = [this](const KvApi::KeyValue& entry) {
-      Print(entry);
-      return !call_.print.interrupted();
-    };
-    const absl::Status status =
-        call_.api.Scan({.prefix = prefix_, .snapshot = true}, print, call_.invocation.settings.timeout);
-    if (call_.print.interrupted()) return call_.print.Interrupted();
-    if (status.ok()) return ExitCode::kDone;
-    if (progress_.keys() > 0) {
-      call_.print.Note(absl::StrCat("the export is incomplete after ", Counted(progress_.keys(), "key", "keys"),
-                                    ", and a snapshot cannot resume; discard the output"));
-    }
-    return call_.print.Failed(status, Effect::kReads);
+    return ScanKeys(call_, {.prefix = prefix_}, [this](const KvApi::KeyValue& entry) { Print(entry); });
   }
 
   void Print(const KvApi::KeyValue& entry) {
@@ -103,8 +91,8 @@ class Exporter {
 }  // namespace
 
 static ExitCode RunExport(CommandCall call) {
-  if (call.invocation.Has("--snapshot") && call.invocation.Has("--after")) {
-    return UsageError(call, "--snapshot and --after exclude each other, because a snapshot cannot resume");
+  if (WantsSnapshot(call.invocation) && call.invocation.Has("--after")) {
+    return UsageError(call, "--after needs --no-snapshot, because a snapshot cannot resume");
   }
   return Exporter(call).Run();
 }
@@ -112,17 +100,18 @@ static ExitCode RunExport(CommandCall call) {
 Command DefineExport() {
   return {.name = "export",
           .run = RunExport,
+          .check = CheckSnapshotFlags,
           .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
-          .flags = {{"--after", "TOKEN", "resume a failed export"}, kSnapshotFlag},
+          .flags = {kSnapshotFlag, kNoSnapshotFlag, {"--after", "TOKEN", "resume a failed export with --no-snapshot"}},
           .summary = "print keys and values as JSON Lines for import",
           .details =
               "Each line is a JSON object with key, value and, if the key has a TTL, ttl_ms. Bytes that are not\n"
               "UTF-8 are written as key_base64 or value_base64.\n\n"
               "An export leaves out keys that are attached to a lease. It also leaves out etcd keyspaces; use\n"
               "backup for those.\n\n"
-              "Without --snapshot, an export may include some concurrent writes and miss others. With\n"
-              "--snapshot, it shows one point in time, but cannot be resumed.",
-          .examples = "export >keys.jsonl\nexport user: --snapshot >users.jsonl"};
+              "An export shows one point in time, and cannot be resumed. With --no-snapshot it can, but may\n"
+              "include some concurrent writes and miss others.",
+          .examples = "export >keys.jsonl\nexport user: >users.jsonl"};
 }
 
 }  // namespace troupe

@@ -21,6 +21,10 @@ std::string ReadBytes(std::istream& in) {
 
 }  // namespace
 
+uint64_t ListingLimit(CommandCall call, uint64_t rows_in_table) {
+  return call.invocation.NumberOf("--limit", call.print.format() == Format::kTable ? rows_in_table : 0);
+}
+
 ExitCode UsageError(CommandCall call, absl::string_view text) {
   const absl::string_view name = Absl(call.invocation.command->name);
   return call.print.Error(absl::StrCat(name, ": ", text, "\n  see: troupe help ", name), ExitCode::kUsage);

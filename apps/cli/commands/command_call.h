@@ -2,6 +2,7 @@
 #ifndef TROUPE_APPS_CLI_COMMANDS_COMMAND_CALL_H_
 #define TROUPE_APPS_CLI_COMMANDS_COMMAND_CALL_H_
 
+#include <cstdint>
 #include <string>
 #include <utility>
 
@@ -47,6 +48,10 @@ struct CommandCall : CommandClients {
 
 // Prints "error: COMMAND: TEXT" with a pointer to the command's help, and returns kUsage.
 ExitCode UsageError(CommandCall call, absl::string_view text);
+
+// The --limit of a listing, or 0 for none. Only a table has a default, because a program would take a part for the
+// whole.
+uint64_t ListingLimit(CommandCall call, uint64_t rows_in_table = 100);
 
 // The bytes that a word stands for, which may be @FILE or -. Reads at most one byte more than a value may have.
 absl::StatusOr<std::string> BytesOf(const Word& word, Console& console);

@@ -61,12 +61,13 @@ If one command of a line cannot be parsed, none runs, except with --keep-going.
      R"(Output formats, selected with -o
   table  aligned columns and quoted values; the default on a terminal
   plain  tab-separated columns without headings; the default elsewhere. Bytes that are not
-         printable UTF-8 are escaped as \n \t \r \xHH, and a backslash as \\
+         printable UTF-8 are escaped as \n \t \r \xHH, and a backslash as \\.
+         Without -o, get of one key prints its exact bytes and a newline
   json   one object per line, with 64-bit integers as strings. Bytes that are not UTF-8 are in
          "key_base64" and "value_base64" instead of "key" and "value". A missing key's value is null
   raw    for get, only the bytes of the value; for other commands, the same as plain
 
-Results go to stdout. Errors, warnings and progress go to stderr.
+Only a table limits a listing by default. Results go to stdout. Errors, warnings and progress go to stderr.
 )"},
     {"columns", "the columns of the plain format",
      R"(Columns of -o plain
@@ -227,6 +228,7 @@ HelpRows EnvironmentRows() {
           {"TROUPE_TLS_CA, TROUPE_TOKEN_FILE", "defaults for --tls-ca and --token-file"},
           {"TROUPE_TLS_CERT, TROUPE_TLS_KEY", "defaults for --tls-cert and --tls-key"},
           {"TROUPE_TOKEN", "the token itself, used if there is no token file"},
+          {"TROUPE_NO_HISTORY", "if not empty, the interactive shell keeps no history file"},
           {"NO_COLOR, FORCE_COLOR", "turn color off or on with --color=auto"}};
 }
 

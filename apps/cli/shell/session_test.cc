@@ -79,7 +79,7 @@ TEST_F(SessionTest, GetPrintsSeveralKeysALineEach) {
             (Seen{"KEY  VALUE  VERSION\na    \"1\"          1\nbc   \"two\"        2\n", "\"x\": (not found)\n", 1}));
   EXPECT_EQ(Do("get a x bc -o plain"), (Seen{"a\t1\nbc\ttwo\n", "\"x\": (not found)\n", 1}));
   EXPECT_EQ(Do("get bc a -o raw"), (Seen{"two1", "", 0}));
-  EXPECT_EQ(Do("get x a -o json"),
+  EXPECT_EQ(Do("get x a -o json --no-snapshot"),
             (Seen{"{\"key\":\"x\",\"value\":null,\"shard\":11,\"revision\":\"2\"}\n"
                   "{\"key\":\"a\",\"value\":\"1\",\"version\":\"1\",\"shard\":11,\"revision\":\"1\"}\n",
                   "", 1}));
@@ -215,8 +215,9 @@ TEST_F(SessionTest, ListGoesThroughPagesUpToItsLimit) {
   EXPECT_EQ(api_.last_query.page_size, 3);
   EXPECT_EQ(Do("list --limit=1 --keys-only -o plain --after=k109").out, "k110\n");
 
-  EXPECT_EQ(lines(Do("list -o plain")), 100);
-  const Seen all = Do("list --limit=0 -o plain");
+  EXPECT_EQ(lines(Do("list")), 1 + 100);
+  EXPECT_EQ(lines(Do("list -o plain")), 250);
+  const Seen all = Do("list --limit=0 -o plain --no-snapshot");
   EXPECT_EQ(lines(all), 250);
   EXPECT_EQ(all.err, "");
   EXPECT_EQ(Do("list k34 --limit=10").err, "");

@@ -63,7 +63,7 @@ class BackupSplitTest(SplitBackupCase):
         while len(shards(n1)) < 8:
             self.troupe(n1, "del", "--prefix", "key:")
             self.troupe(n1, "import", self.backup)
-            self.assertEqual(self.troupe(n1, "export"), self.backup.read_text())
+            self.assertEqual(self.troupe(n1, "export", "--no-snapshot"), self.backup.read_text())
         self.assertEqual(self.troupe(n1, "export", "--snapshot"), self.backup.read_text())
 
     def test_a_snapshot_is_read_by_its_old_positions(self):

@@ -266,7 +266,7 @@ class DelPrefixTest(CliJobsTest):
         with self.log_that_nobody_reads() as full:
             os.set_blocking(full.fileno(), True)
             deleting = self.start("del", "--prefix", "k/", stderr=full)
-        node.wait_until("some keys are deleted", lambda: int(self.cli("count", "k/")) < total)
+        node.wait_until("some keys are deleted", lambda: int(self.cli("count", "k/", "--no-snapshot")) < total)
         self.assertEqual(deleting.stop(signal.SIGKILL), -signal.SIGKILL)
         self.assertGreater(int(self.cli("count", "k/")), 0)
         self.cli("del", "--prefix", "k/", says="of 4 shards done")

@@ -127,13 +127,13 @@ class CommandTest(CliTest):
     def test_list_without_a_limit_gives_everything(self):
         self.assert_ok("mset", *(word for i in range(1100) for word in ("k%04d" % i, "x")))
         self.assertEqual(len(self.run_cli("list", "--limit=0")[1].splitlines()), 1100)
-        self.assertEqual(len(self.run_cli("list")[1].splitlines()), 100)
+        self.assertEqual(len(self.run_cli("list", "-o", "table")[1].splitlines()), 1 + 100)
 
     def test_list_and_scan_give_a_range_in_either_order(self):
         keys = [b"k%04d\n" % i for i in range(2500)]
         self.assert_ok("mset", *(word for key in keys for word in (key.strip(), b"v")))
         bounds = ["--from=k0100", "--to=k2400", "--keys-only"]
-        for command in (["list", "--limit=0"], ["scan"], ["scan", "--snapshot"]):
+        for command in (["list"], ["list", "--no-snapshot"], ["scan", "--no-snapshot"], ["scan", "--snapshot"]):
             with self.subTest(command):
                 self.assert_prints(b"".join(keys[100:2400]), *command, *bounds)
                 self.assert_prints(b"".join(keys[2399:99:-1]), *command, *bounds, "--reverse")
@@ -142,7 +142,7 @@ class CommandTest(CliTest):
         _, page, note = self.run_cli("list", *bounds, "--reverse", "--limit=2")
         self.assertEqual(page, b"k2399\nk2398\n")
         self.assertEqual(self.run_cli("list", *bounds, "--reverse", "--limit=1", note.split()[-1])[1], b"k2397\n")
-        self.assert_prints(self.run_cli("export")[1], "export", "--snapshot")
+        self.assert_prints(self.run_cli("export", "--no-snapshot")[1], "export", "--snapshot")
 
     def test_an_export_brings_all_keys_back_whatever_their_bytes(self):
         self.assert_ok("mset", *(word for i in range(1500) for word in ("k%04d" % i, "v%d" % i)))
@@ -236,7 +236,7 @@ class OutputTest(CliTest):
         calls = [self.n1.kv.Set.future(kv_pb2.SetRequest(key=b"k%05d" % i, value=b"v" * 500)) for i in range(5000)]
         for call in calls:
             call.result()
-        for command in ("list --limit=0", "export"):
+        for command in ("list --limit=0", "list --no-snapshot", "export"):
             with self.start(*command.split()) as process:
                 self.assertTrue(process.stdout.readline())
                 process.stdout.close()
@@ -249,7 +249,7 @@ class BytesTest(CliTest):
     def test_bytes_that_are_not_utf8_are_kept_and_shown_escaped(self):
         self.assert_ok("set", b"k" + self.ODD, self.ODD)
         self.assert_prints(self.ODD, "get", b"k" + self.ODD, "-o", "raw")
-        self.assert_prints_escaped(b"\\xff\\x01\\xc3(\n", "get", b"k" + self.ODD)
+        self.assert_prints_escaped(b"\\xff\\x01\\xc3(\n", "get", b"k" + self.ODD, "-o", "plain")
         self.assert_prints(b"k\\xff\\x01\\xc3(\t\\xff\\x01\\xc3(\t1\n", "list")
         [entry] = self.json("get", b"k" + self.ODD)
         self.assertEqual((entry["key_base64"], entry["value_base64"]), ("a/8Bwyg=", "/wHDKA=="))

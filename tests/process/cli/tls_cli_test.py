@@ -119,6 +119,14 @@ class LimitedUserTest(tls_cluster.TlsTest):
             self.assertIn("troupe auth whoami", error, command)
             self.assertNotIn("unknown", error, command)
 
+    def test_the_command_of_a_lock_gets_the_credentials_in_any_directory(self) -> None:
+        n1 = self.start_tls_node()
+        files = {"ca": "ca.crt", "cert": "admin.crt", "key": "admin.key"}
+        flags = [f"--tls-{flag}={os.path.relpath(self.cert_file(name))}" for flag, name in files.items()]
+        done = self.run_cli("--endpoint=" + n1.address, *flags, "lock", "l", "--", "env", "--chdir", self.certs,
+                            os.path.abspath(node.CLI), "auth", "whoami")
+        self.assertIn("admin", done.stdout)
+
     def test_coordination_commands_work_with_a_token(self):
         n1 = self.start_tls_node("--shards=4")
         environment = {"TROUPE_ENDPOINT": n1.address, "TROUPE_TLS_CA": self.cert_file("ca.crt"),

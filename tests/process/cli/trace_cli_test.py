@@ -22,7 +22,7 @@ class TraceFlagTest(cli_jobs.CliJobsTest):
         for words, call in [
             (["set", "k", "v"], SET),
             (["get", "k"], GET),
-            (["list"], "troupe.kv.v1.KvService/List"),
+            (["list", "--limit=100"], "troupe.kv.v1.KvService/List"),
             (["txn", "--then=get k"], "troupe.kv.v1.KvService/Txn"),
             (["ask", "counter:a", "Add", '{"n":1}'], "troupe.actor.v1.ActorService/Ask"),
             (["tell", "counter:a", "Add", '{"n":1}'], "troupe.actor.v1.ActorService/Tell"),

@@ -57,7 +57,7 @@ class UpgradeTest(node.NodeTest):
     def test_what_the_old_server_exports_the_new_node_imports(self):
         old = OldServer()
         self.addCleanup(old.server.stop, None)
-        exported = self.cli(old.address, "export")
+        exported = self.cli(old.address, "export", "--no-snapshot")
         n1 = self.start_node()
         self.assertEqual(self.cli(n1.address, "import", "-", stdin=exported), b"OK  1,003 keys written\n")
         for key, value in {b"000": b"", b"999": b"", "Grüße".encode(): "Ünïcode".encode(),

@@ -16,7 +16,6 @@
 
 namespace troupe {
 
-inline constexpr uint64_t kDefaultActorItems = 100;
 inline constexpr uint64_t kMaxActorItemsInPage = 1000;
 
 // Nothing is stored under a mistyped name either, so an empty answer is checked for that.
@@ -53,7 +52,7 @@ ExitCode PrintActorPages(CommandCall call,
                          absl::StatusOr<Response> (VirtualActorApi::*read)(const Request&, absl::Duration),
                          Request request, Table table, std::string_view if_empty, PrintPage print_items) {
   const std::string& name = call.invocation.arguments[0].text;
-  const uint64_t limit = call.invocation.NumberOf("--limit", kDefaultActorItems);
+  const uint64_t limit = ListingLimit(call);
   uint64_t shown = 0;
   for (std::string previous;;) {
     const uint64_t wanted = limit == 0 ? kMaxActorItemsInPage : std::min(limit - shown, kMaxActorItemsInPage);

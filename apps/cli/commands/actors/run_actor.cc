@@ -221,7 +221,7 @@ Command DefineActor() {
   return {.name = "actor",
           .check = CheckTypeOrActor,
           .usage = "SUBCOMMAND [--FLAG...]",
-          .flags = {{"--limit", "N", "print at most N actors, events or dead letters; 0 for all (default 100)",
+          .flags = {{"--limit", "N", "print at most N items; 0 for all (default: 100 in a table, else all)",
                      Argument::Kind::kNumber},
                     {"--after", "TOKEN", "list, dead-letters: continue an earlier list of the same TYPE"},
                     {"--attention", "", "list TYPE: only actors with queued messages, dead letters or errors"},

@@ -186,9 +186,13 @@ Command DefineTop() {
 static ExitCode RunEvents(CommandCall call) {
   KvApi::EventQuery query;
   if (call.invocation.Has("--node")) query.node = call.invocation.flags.find("--node")->second.text;
-  const uint64_t limit = call.invocation.NumberOf("--limit", kFirstEvents);
-  query.page_size = static_cast<uint32_t>(limit == 0 ? kEventsInPage : std::min<uint64_t>(limit, kEventsInPage));
   const bool follow = call.invocation.Has("--follow");
+  const uint64_t limit = follow ? call.invocation.NumberOf("--limit", kFirstEvents) : ListingLimit(call, kFirstEvents);
+  if (limit > kEventsInPage) return UsageError(call, "--limit is at most 1,000, or 0 for all events");
+  query.page_size = static_cast<uint32_t>(limit == 0 ? kEventsInPage : limit);
+  // This token has a place in no node's events, so each node starts with its oldest one.
+  if (limit == 0) query.page_token = ",";
+  bool more = false;
   Table table({{"TIME"}, {"NODE"}, {"ABOUT"}, {"WHAT"}});
   std::vector<std::string> unreachable;
   do {
@@ -214,22 +218,24 @@ static ExitCode RunEvents(CommandCall call) {
                                    " cannot be asked now; what happened there is missing here"));
     }
     unreachable = page->unreachable_nodes;
+    more = limit == 0 && page->events.size() == kEventsInPage && page->next_page_token != query.page_token;
     query.page_token = page->next_page_token;
     query.page_size = kEventsInPage;
-  } while (follow && Pause(call, kEventsPace));
+  } while (more ? !call.print.interrupted() : follow && Pause(call, kEventsPace));
   return call.print.interrupted() ? call.print.Interrupted() : ExitCode::kDone;
 }
 
 Command DefineEvents() {
-  return {
-      .name = "events",
-      .run = RunEvents,
-      .flags = {{"--follow", "", "keep printing new events until Ctrl-C"},
-                {"--node", "NAME", "show only the events recorded by this node", Argument::Kind::kNode},
-                {"--limit", "N", "start with the last N events, at most 1000 (default 20)", Argument::Kind::kNumber}},
-      .summary = "print recent events, such as elections, moves and failures",
-      .details = "Each node keeps its last 10,000 events in memory. Timestamps come from its wall clock.",
-      .examples = "events\nevents --follow --node=n2"};
+  return {.name = "events",
+          .run = RunEvents,
+          .flags = {{"--follow", "", "keep printing new events until Ctrl-C"},
+                    {"--node", "NAME", "show only the events recorded by this node", Argument::Kind::kNode},
+                    {"--limit", "N", "start with the last N events, at most 1000; 0 for all", Argument::Kind::kNumber}},
+          .summary = "print recent events, such as elections, moves and failures",
+          .details =
+              "By default, a table and --follow start with the last 20 events, and other formats have all.\n"
+              "Each node keeps its last 10,000 events in memory. Timestamps come from its wall clock.",
+          .examples = "events\nevents --follow --node=n2"};
 }
 
 }  // namespace troupe

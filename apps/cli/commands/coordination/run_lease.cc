@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/keys/run_keys.h"
 #include "apps/cli/commands/lease_flag.h"
 #include "clients/cpp/coordination_api.h"
 #include "clients/cpp/lease_keeper.h"
@@ -112,8 +113,20 @@ std::string RevokeLeaseConsequence(CommandCall call) {
 }
 
 ExitCode ShowLease(CommandCall call, uint64_t id) {
-  const auto lease = call.coordination->leases().Describe(id, /*with_keys=*/true, call.invocation.settings.timeout);
+  auto lease = call.coordination->leases().Describe(id, /*with_keys=*/true, call.invocation.settings.timeout);
   if (!lease.ok()) return LeaseCallFailed(call.print, lease.status());
+  // A description has one page of keys. The others can be found only among all keys.
+  if (lease->more_keys && call.print.format() != Format::kTable) {
+    lease->keys.clear();
+    lease->more_keys = false;
+    const ExitCode code = ScanKeys(call, {.keys_only = true}, [&](const KvApi::KeyValue& entry) {
+      if (entry.lease == id) lease->keys.push_back(entry.key);
+    });
+    if (code != ExitCode::kDone) {
+      call.print.Note("note: the lease has so many keys that they take a scan of all keys; -o table prints 1,000");
+      return code;
+    }
+  }
   if (call.print.format() == Format::kJson) {
     std::vector<std::string> keys;
     keys.reserve(lease->keys.size());
@@ -125,7 +138,7 @@ ExitCode ShowLease(CommandCall call, uint64_t id) {
   PrintLeases(call.print, table, {*lease});
   if (call.print.format() == Format::kTable && !lease->keys.empty()) call.print.Line("\n" + call.print.Heading("KEY"));
   for (const std::string& key : lease->keys) call.print.Line(Escaped(key));
-  if (lease->more_keys) call.print.Note("more keys may be attached; scan -o json shows the lease of each key");
+  if (lease->more_keys) call.print.Note("more keys may be attached; -o plain or -o json lists all");
   return ExitCode::kDone;
 }
 
@@ -170,7 +183,10 @@ Command DefineLease() {
        .summary = "end a lease, and wait until its keys are deleted",
        .arguments = {{"ID"}},
        .consequence = RevokeLeaseConsequence},
-      {"show", WithLeaseId<ShowLease>, "print a lease's remaining time and up to 1,000 keys", {{"ID"}}},
+      {"show",
+       WithLeaseId<ShowLease>,
+       "print a lease's remaining time and its keys; in a table, up to 1,000",
+       {{"ID"}}},
       {"list", ListLeases, "print all leases"},
   };
   return {.name = "lease",

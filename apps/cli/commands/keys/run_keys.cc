@@ -16,8 +16,6 @@
 namespace troupe {
 namespace {
 
-constexpr uint64_t kDefaultLimit = 100;
-
 bool IsText(Format format) { return format != Format::kJson; }
 
 void PrintMissing(CommandCall call, const std::string& key, const absl::Status& status, bool one_of_several) {
@@ -130,6 +128,44 @@ KvApi::KeyRange RangeOfFlags(CommandCall call) {
   return range;
 }
 
+absl::Status CheckSnapshotFlags(Invocation& invocation) {
+  if (!invocation.Has("--snapshot") || !invocation.Has("--no-snapshot")) return absl::OkStatus();
+  return absl::InvalidArgumentError("--snapshot and --no-snapshot exclude each other");
+}
+
+bool WantsSnapshot(const Invocation& invocation) {
+  // A display that refreshes itself would use up the one snapshot that a cluster takes per second.
+  return !invocation.Has("--no-snapshot") && !invocation.Has("--watch");
+}
+
+ExitCode ScanKeys(CommandCall call, KvApi::ScanQuery query, const std::function<void(const KvApi::KeyValue&)>& each) {
+  constexpr int kMaxSnapshots = 3;
+  query.snapshot = WantsSnapshot(call.invocation);
+  uint64_t keys = 0;
+  const auto take = [&](const KvApi::KeyValue& entry) {
+    ++keys;
+    each(entry);
+    return !call.print.interrupted();
+  };
+  absl::Status status;
+  // A snapshot is lost with a shard's leader. Until the first key, another one serves as well.
+  for (int attempt = 1;; ++attempt) {
+    status = call.api.Scan(query, take, call.invocation.settings.timeout);
+    if (call.print.interrupted()) return call.print.Interrupted();
+    if (status.ok()) return ExitCode::kDone;
+    if (!query.snapshot) return call.print.Failed(status, Effect::kReads);
+    if (!absl::IsAborted(status) || keys > 0 || attempt == kMaxSnapshots) break;
+  }
+  const ExitCode code = call.print.Failed(status, Effect::kReads);
+  if (keys > 0) {
+    call.print.Note(absl::StrCat("the result is incomplete after ", Counted(keys, "key", "keys"),
+                                 ", and a snapshot cannot resume; discard the output"));
+  } else if (code == ExitCode::kUnavailable) {
+    call.print.Note("note: a snapshot needs every shard, and a cluster takes one per second; --no-snapshot takes none");
+  }
+  return code;
+}
+
 // Only `get` prints something else in -o raw than in plain: the bytes of the values, and nothing between them.
 static ExitCode RunGet(CommandCall call) {
   const std::vector<Word>& keys = call.invocation.arguments;
@@ -138,10 +174,12 @@ static ExitCode RunGet(CommandCall call) {
   ExitCode code = ExitCode::kDone;
   bool escaped = false;
   Table table({{"KEY"}, {"VALUE"}, {"VERSION", true}});
-  const bool together = call.invocation.Has("--together");
-  if (together && call.invocation.Has("--max-age")) {
-    return UsageError(call, "--together and --max-age exclude each other");
+  const bool separately = call.invocation.Has("--max-age") || call.invocation.Has("--no-snapshot");
+  if (separately && call.invocation.Has("--together")) {
+    const char* const other = call.invocation.Has("--max-age") ? "--max-age" : "--no-snapshot";
+    return UsageError(call, absl::StrCat("--together and ", other, " exclude each other"));
   }
+  const bool together = call.invocation.Has("--together") || (several && !separately);
   ReadOptions options;
   if (const auto given = call.invocation.flags.find("--max-age"); given != call.invocation.flags.end()) {
     const std::string& text = given->second.text;
@@ -150,7 +188,13 @@ static ExitCode RunGet(CommandCall call) {
     if (*age > absl::ZeroDuration()) options.max_age = *age;
   }
   auto entries = together ? ReadTogether(call) : StartReads(call, options);
-  if (!entries.ok()) return call.print.Failed(entries.status(), Printer::Effect::kReads);
+  if (!entries.ok()) {
+    code = call.print.Failed(entries.status(), Printer::Effect::kReads);
+    if (absl::IsOutOfRange(entries.status()) || keys.size() > kMaxBatchKeys) {
+      call.print.Note("note: --no-snapshot reads any number of keys, each at its own point in time");
+    }
+    return code;
+  }
   for (size_t i = 0; i < keys.size(); ++i) {
     const Word& word = keys[i];
     const auto entry = std::move((*entries)[i]).Wait();
@@ -164,6 +208,9 @@ static ExitCode RunGet(CommandCall call) {
       call.print.Line(EntryJson(*entry, /*with_value=*/true));
     } else if (format == Format::kRaw) {
       call.print.Bytes(entry->value);
+    } else if (format == Format::kPlain && !several && !call.invocation.settings.format_given) {
+      // One value has no columns or rows to keep apart, and a file or a program wants it as it was stored.
+      call.print.Bytes(entry->value + "\n");
     } else if (format == Format::kPlain) {
       const std::string value = Escaped(entry->value);
       call.print.Line(several ? absl::StrCat(Escaped(entry->key), "\t", value) : value);
@@ -186,13 +233,16 @@ Command DefineGet() {
           .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey, .repeated = true}},
           .flags = {{"--max-age", "TIME", "allow a stale read from any replica, at most TIME old; any for no limit",
                      Argument::Kind::kText},
-                    {"--together", "", "read all keys at one point in time; at most 1,000 keys and 2 MiB"}},
+                    {"--together", "", "read all keys at one point in time, which is the default"},
+                    kNoSnapshotFlag},
           .summary = "print the values of keys",
           .details =
-              "Reads are linearizable unless --max-age is given.\n"
+              "Reads are linearizable unless --max-age is given. Several keys, up to 1,000 and 2 MiB, are read\n"
+              "at one point in time, unless --max-age or --no-snapshot is given.\n"
               "A missing key prints (not found) on stderr, or a null value in JSON, and exits with 1.\n"
-              "-o raw prints only the bytes of the value, without a trailing newline.",
-          .examples = "get user:1\nget user:1 user:2 --together -o json"};
+              "In a pipe or a file, one key's value is printed as its exact bytes and a newline. -o raw omits\n"
+              "the newline, and -o plain escapes the bytes.",
+          .examples = "get user:1\nget user:1 user:2 -o json"};
 }
 
 static ExitCode RunSet(CommandCall call) {
@@ -361,32 +411,49 @@ Command DefineIncr() {
           .examples = "incr visits\nincr stock:7 -2\nincr requests:ada --ttl=1m"};
 }
 
+static void PrintListed(CommandCall call, const KvApi::KeyValue& entry, Table& table) {
+  const bool keys_only = call.invocation.Has("--keys-only");
+  const std::string key = Escaped(entry.key), version = absl::StrCat(entry.version);
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(EntryJson(entry, !keys_only));
+  } else if (call.print.format() != Format::kTable) {
+    call.print.Line(keys_only ? key : absl::StrCat(key, "\t", Escaped(entry.value), "\t", version));
+  } else if (keys_only) {
+    table.Add({key, version});
+  } else {
+    table.Add({key, Quoted(entry.value, kMaxShownValueBytes), version});
+  }
+}
+
+static ExitCode ListSnapshot(CommandCall call, const KvApi::ListQuery& query, Table& table) {
+  uint64_t shown = 0;
+  const auto print = [&](const KvApi::KeyValue& entry) {
+    PrintListed(call, entry, table);
+    if (++shown % kMaxPageEntries == 0) table.Print(call.print);
+  };
+  const ExitCode code =
+      ScanKeys(call, {.prefix = query.prefix, .keys_only = query.keys_only, .range = query.range}, print);
+  if (code == ExitCode::kDone) table.Print(call.print);
+  return code;
+}
+
 static ExitCode RunList(CommandCall call) {
   const Invocation& invocation = call.invocation;
-  const uint64_t limit = invocation.NumberOf("--limit", kDefaultLimit);
+  const uint64_t limit = ListingLimit(call);
   KvApi::ListQuery query;
   query.keys_only = invocation.Has("--keys-only");
   query.range = RangeOfFlags(call);
   if (!invocation.arguments.empty()) query.prefix = invocation.arguments[0].text;
   if (invocation.Has("--after")) query.page_token = invocation.flags.find("--after")->second.text;
   Table table = query.keys_only ? Table({{"KEY"}, {"VERSION", true}}) : Table({{"KEY"}, {"VALUE"}, {"VERSION", true}});
+  // A snapshot cannot be continued, so it serves only the listings that are whole.
+  if (limit == 0 && !invocation.Has("--after") && WantsSnapshot(invocation)) return ListSnapshot(call, query, table);
   for (uint64_t shown = 0;;) {
     query.page_size =
         static_cast<uint32_t>(limit == 0 ? kMaxPageEntries : std::min<uint64_t>(limit - shown, kMaxPageEntries));
     const auto page = call.api.List(query, invocation.settings.timeout);
     if (!page.ok()) return call.print.Failed(page.status(), Printer::Effect::kReads);
-    for (const KvApi::KeyValue& entry : page->entries) {
-      const std::string key = Escaped(entry.key), version = absl::StrCat(entry.version);
-      if (call.print.format() == Format::kJson) {
-        call.print.Line(EntryJson(entry, !query.keys_only));
-      } else if (call.print.format() != Format::kTable) {
-        call.print.Line(query.keys_only ? key : absl::StrCat(key, "\t", Escaped(entry.value), "\t", version));
-      } else if (query.keys_only) {
-        table.Add({key, version});
-      } else {
-        table.Add({key, Quoted(entry.value, kMaxShownValueBytes), version});
-      }
-    }
+    for (const KvApi::KeyValue& entry : page->entries) PrintListed(call, entry, table);
     table.Print(call.print);
     if (call.print.interrupted()) return call.print.Interrupted();
     shown += page->entries.size();
@@ -410,15 +477,18 @@ Command DefineList() {
           .flags = {kFromFlag,
                     kToFlag,
                     kReverseFlag,
-                    {"--limit", "N", "print at most N keys; 0 for all (default 100)", Argument::Kind::kNumber},
+                    {"--limit", "N", "print at most N keys; 0 for all (default: 100 in a table, else all)",
+                     Argument::Kind::kNumber},
                     {"--keys-only", "", "omit the values"},
                     {"--after", "TOKEN", "continue an earlier list with the same PREFIX and range"},
+                    kNoSnapshotFlag,
                     kWatchFlag},
           .summary = "list the keys that start with PREFIX, in byte order",
           .details =
-              "A listing is not a snapshot: it may show writes that are made while it runs.\n"
-              "If more keys remain, stderr has the --after token of the next page.",
-          .examples = "list user: --limit=10\nlist --keys-only --limit=0\nlist log/ --to=log/2026 --reverse --limit=1"};
+              "A listing without a limit shows one point in time. A page, and a listing with --watch, may show\n"
+              "writes that are made while it runs. If more keys remain, stderr has the --after token of the\n"
+              "next page.",
+          .examples = "list user: --limit=10\nlist --keys-only -o plain\nlist log/ --to=log/2026 --reverse --limit=1"};
 }
 
 }  // namespace troupe

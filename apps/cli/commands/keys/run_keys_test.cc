@@ -118,43 +118,54 @@ TEST_F(KeyCommandsTest, MsetWritesPairsAndMgetReadsThem) {
   EXPECT_EQ(Do("mset a 1 b"), "|error: mset: \"b\" has no value\n|2");
 }
 
-TEST_F(KeyCommandsTest, GetTogetherPrintsLikeGetFromOneAtomicRead) {
+TEST_F(KeyCommandsTest, GetOfSeveralKeysIsOneAtomicRead) {
   Do("mset a 1 b 2");
   for (const std::string get : {"get b nobody a", "get a b -o json", "get a -o raw"}) {
     api_.snapshots = 0;
-    EXPECT_EQ(Do(get + " --together"), Do(get));
+    EXPECT_EQ(Do(get + " --together"), Do(get + " --no-snapshot"));
     EXPECT_EQ(api_.snapshots, 1);
   }
+  Do("get a b; get a; get a b --max-age=1s");
+  EXPECT_EQ(api_.snapshots, 2);
   EXPECT_THAT(Do("get a --together --max-age=1s"), testing::HasSubstr("exclude each other"));
 }
 
 TEST_F(KeyCommandsTest, ListAndScanTakeARange) {
   Do("mset a 1 b 1 c 1 d 1 e 1");
   api_.page_limit = 2;
-  for (const std::string command : {"list --keys-only -o plain ", "scan --keys-only -o plain "}) {
+  for (const std::string command :
+       {"list --keys-only -o plain ", "list --keys-only -o plain --no-snapshot ", "scan --keys-only -o plain "}) {
     EXPECT_EQ(Do(command + "--from=b --to=e"), "b\nc\nd\n||0");
     EXPECT_EQ(Do(command + "--from=b --to=e --reverse"), "d\nc\nb\n||0");
     EXPECT_THAT(Do(command + "--from=e --to=b --reverse"), testing::StartsWith("|warning: --from is above --to"));
   }
 }
 
-TEST_F(KeyCommandsTest, OnlyTheFlagMakesAScanOrExportASnapshot) {
+TEST_F(KeyCommandsTest, AWholeListingIsASnapshotUnlessTheFlagSaysOtherwise) {
   Do("mset a 1 b 2 c 3; ttl b 1m");
   api_.entries.at("c").lease = 9;
-  for (const std::string command : {"scan", "export", "export b"}) {
+  for (const std::string command : {"scan", "export", "export b", "count", "list -o plain", "list --limit=0"}) {
     api_.snapshots = 0;
-    EXPECT_EQ(Do(command + " --snapshot"), Do(command));
-    EXPECT_EQ(api_.snapshots, 1);
+    EXPECT_EQ(Do(command + " --no-snapshot"), Do(command));
+    EXPECT_EQ(api_.snapshots, 1) << command;
   }
+  EXPECT_EQ(Do("export --snapshot"), Do("export"));
+  EXPECT_THAT(Do("scan --snapshot --no-snapshot"), testing::HasSubstr("exclude each other"));
+}
+
+TEST_F(KeyCommandsTest, ASnapshotThatIsLostBeforeItsFirstKeyIsTakenAgain) {
+  api_.scan_end = absl::AbortedError("the snapshot was lost");
+  EXPECT_EQ(Do("count"), "|error: the snapshot was lost\n|5");
+  EXPECT_EQ(api_.snapshots, 3);
 }
 
 TEST_F(KeyCommandsTest, AnExportOfASnapshotCannotResume) {
   api_.Put("a", "1");
-  EXPECT_THAT(Do("export --snapshot --after=x"), testing::HasSubstr("exclude each other"));
+  EXPECT_THAT(Do("export --after=x"), testing::HasSubstr("--after needs --no-snapshot"));
   api_.scan_end = absl::AbortedError("the snapshot was lost");
-  EXPECT_EQ(Do("export --snapshot"),
-            "{\"key\":\"a\",\"value\":\"1\"}\n|the export is incomplete after 1 key, and a snapshot cannot resume; "
-            "discard the output\nerror: the snapshot was lost\n|5");
+  EXPECT_EQ(Do("export"),
+            "{\"key\":\"a\",\"value\":\"1\"}\n|error: the snapshot was lost\nthe result is incomplete after 1 key, "
+            "and a snapshot cannot resume; discard the output\n|5");
 }
 
 }  // namespace

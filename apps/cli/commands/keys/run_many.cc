@@ -15,7 +15,6 @@ namespace {
 KvApi::ScanQuery QueryOf(CommandCall call, bool keys_only) {
   KvApi::ScanQuery query{.prefix = {}, .after = {}, .keys_only = keys_only};
   query.range = RangeOfFlags(call);
-  query.snapshot = call.invocation.Has("--snapshot");
   if (!call.invocation.arguments.empty()) query.prefix = call.invocation.arguments[0].text;
   return query;
 }
@@ -24,15 +23,9 @@ KvApi::ScanQuery QueryOf(CommandCall call, bool keys_only) {
 
 static ExitCode RunCount(CommandCall call) {
   ProgressLine progress(call.print.console(), "counted");
-  const absl::Status status = call.api.Scan(
-      QueryOf(call, /*keys_only=*/true),
-      [&](const KvApi::KeyValue&) {
-        progress.Add(1);
-        return !call.print.interrupted();
-      },
-      call.invocation.settings.timeout);
-  if (call.print.interrupted()) return call.print.Interrupted();
-  if (!status.ok()) return call.print.Failed(status, Printer::Effect::kReads);
+  const ExitCode code =
+      ScanKeys(call, QueryOf(call, /*keys_only=*/true), [&](const KvApi::KeyValue&) { progress.Add(1); });
+  if (code != ExitCode::kDone) return code;
   if (call.print.format() == Format::kJson) {
     call.print.Line(JsonObject().Number("keys", progress.keys()).ToString());
   } else {
@@ -45,45 +38,44 @@ Command DefineCount() {
   return {.name = "count",
           .run = RunCount,
           .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
-          .flags = {kWatchFlag},
+          .flags = {kNoSnapshotFlag, kWatchFlag},
           .summary = "count the keys that start with PREFIX",
-          .details = "The count is exact and scans every matching key. For a quick estimate, use status.",
+          .details =
+              "Scans every matching key, at one point in time unless --no-snapshot or --watch is given.\n"
+              "For a quick estimate, use status.",
           .examples = "count\ncount user:"};
 }
 
 static ExitCode RunScan(CommandCall call) {
   const bool keys_only = call.invocation.Has("--keys-only");
-  const absl::Status status = call.api.Scan(
-      QueryOf(call, keys_only),
-      [&](const KvApi::KeyValue& entry) {
-        const std::string key = Escaped(entry.key);
-        if (call.print.format() == Format::kJson) {
-          call.print.Line(EntryJson(entry, !keys_only));
-        } else if (keys_only) {
-          call.print.Line(key);
-        } else if (call.print.format() == Format::kTable) {
-          call.print.Line(absl::StrCat(key, "  ", Quoted(entry.value, kMaxShownValueBytes)));
-        } else {
-          call.print.Line(absl::StrCat(key, "\t", Escaped(entry.value), "\t", entry.version));
-        }
-        return !call.print.interrupted();
-      },
-      call.invocation.settings.timeout);
-  if (call.print.interrupted()) return call.print.Interrupted();
-  return status.ok() ? ExitCode::kDone : call.print.Failed(status, Printer::Effect::kReads);
+  return ScanKeys(call, QueryOf(call, keys_only), [&](const KvApi::KeyValue& entry) {
+    const std::string key = Escaped(entry.key);
+    if (call.print.format() == Format::kJson) {
+      call.print.Line(EntryJson(entry, !keys_only));
+    } else if (keys_only) {
+      call.print.Line(key);
+    } else if (call.print.format() == Format::kTable) {
+      call.print.Line(absl::StrCat(key, "  ", Quoted(entry.value, kMaxShownValueBytes)));
+    } else {
+      call.print.Line(absl::StrCat(key, "\t", Escaped(entry.value), "\t", entry.version));
+    }
+  });
 }
 
 Command DefineScan() {
-  return {.name = "scan",
-          .run = RunScan,
-          .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
-          .flags = {kFromFlag, kToFlag, kReverseFlag, {"--keys-only", "", "omit the values"}, kSnapshotFlag},
-          .summary = "stream all keys that start with PREFIX",
-          .details =
-              "Like list --limit=0, but faster for many keys. Without --snapshot, each shard is read at its\n"
-              "own point in time, provided that the scan takes under a minute and the shard keeps its leader.\n"
-              "With it, the scan cannot resume, so it fails if a node that serves it stops.",
-          .examples = "scan\nscan user: --keys-only\nscan --from=a --to=n --snapshot"};
+  return {
+      .name = "scan",
+      .run = RunScan,
+      .check = CheckSnapshotFlags,
+      .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
+      .flags =
+          {kFromFlag, kToFlag, kReverseFlag, {"--keys-only", "", "omit the values"}, kSnapshotFlag, kNoSnapshotFlag},
+      .summary = "stream all keys that start with PREFIX",
+      .details =
+          "A scan shows one point in time, and so fails if a node that serves it stops. With --no-snapshot\n"
+          "it resumes, and each shard is read at its own point in time, provided that the scan takes under\n"
+          "a minute and the shard keeps its leader.",
+      .examples = "scan\nscan user: --keys-only\nscan --from=a --to=n"};
 }
 
 static ExitCode RunMset(CommandCall call) {

@@ -1,5 +1,6 @@
 // The commands publish, subscribe and subscriptions.
 #include <cstdint>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -200,18 +201,24 @@ Command DefineSubscribe() {
 }
 
 static ExitCode RunSubscriptions(CommandCall call) {
-  const auto listed = call.messaging->ListSubscriptions(call.invocation.settings.timeout);
-  if (!listed.ok()) return call.print.Failed(listed.status(), Effect::kReads);
   Table table({{"NODE"}, {"PATTERN"}, {"GROUP"}, {"CLIENT"}, {"DELIVERED", true}, {"DROPPED", true}, {"QUEUED", true}});
-  for (const auto& row : listed->subscriptions()) PrintSubscription(call.print, table, row);
-  table.Print(call.print);
-  if (const auto shown = static_cast<uint64_t>(listed->subscriptions_size()); shown < listed->total()) {
-    call.print.Note(absl::StrCat(Grouped(shown), " of ", Grouped(listed->total()), " shown"));
-  }
-  if (!listed->unreachable_nodes().empty()) {
-    call.print.Note(absl::StrCat("note: ", Harmless(absl::StrJoin(listed->unreachable_nodes(), ", ")),
+  std::set<std::string> unreachable;
+  bool any = false;
+  std::string token;
+  do {
+    const auto page = call.messaging->ListSubscriptions(call.invocation.settings.timeout, token);
+    if (!page.ok()) return call.print.Failed(page.status(), Effect::kReads);
+    for (const auto& row : page->subscriptions()) PrintSubscription(call.print, table, row);
+    table.Print(call.print);
+    if (call.print.interrupted()) return call.print.Interrupted();
+    any |= !page->subscriptions().empty();
+    unreachable.insert(page->unreachable_nodes().begin(), page->unreachable_nodes().end());
+    token = page->next_page_token();
+  } while (!token.empty());
+  if (!unreachable.empty()) {
+    call.print.Note(absl::StrCat("note: ", Harmless(absl::StrJoin(unreachable, ", ")),
                                  " cannot be asked now; subscriptions may be missing here"));
-  } else if (listed->total() == 0 && call.print.format() == Format::kTable) {
+  } else if (!any && call.print.format() == Format::kTable) {
     call.print.Note("no subscriptions");
   }
   return ExitCode::kDone;
@@ -222,7 +229,7 @@ Command DefineSubscriptions() {
           .run = RunSubscriptions,
           .flags = {kWatchFlag},
           .summary = "list the subscriptions on all live nodes",
-          .details = "Prints up to 1,000 for each node, with their delivered and dropped messages and queued bytes.",
+          .details = "Prints each one with its delivered and dropped messages and queued bytes.",
           .examples = "subscriptions\nsubscriptions --watch"};
 }
 

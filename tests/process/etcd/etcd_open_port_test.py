@@ -3,6 +3,7 @@
 The test runs in a network namespace, so no port is open on the real network."""
 
 import json
+import subprocess
 import unittest
 
 import claims
@@ -27,6 +28,13 @@ class StrangersTest(tls_cluster.TlsTest):
         super().setUp()
         routed_network.Network(self).add_host(1)
 
+    def start_exposed(self, *flags: str, name: str = "n1") -> node.Node:
+        """A node with a port beyond loopback creates no cluster by itself."""
+        member = self.node(name)
+        init = [node.NODE, "init", "--name=" + name, "--data-dir=" + member.data_dir]
+        subprocess.run(init, check=True, capture_output=True, env=node.clean_environment(), timeout=node.DEADLINE)
+        return member.start("--shards=1", *flags)
+
     def address(self, member: node.Node, host: str) -> str:
         return f"{host}:{member.etcd_address.rpartition(':')[2]}"
 
@@ -39,12 +47,12 @@ class StrangersTest(tls_cluster.TlsTest):
             self.assertIn(text, result[1])
 
     def test_until_authentication_is_enabled_only_loopback_is_served(self) -> None:
-        n1 = self.start_node(EVERYWHERE, "--shards=1")
+        n1 = self.start_exposed(EVERYWHERE)
         local, remote = self.client(n1, "127.0.0.1"), self.client(n1, PUBLIC)
         for name in etcd_api.METHODS.keys() - {"Authenticate", "AuthStatus"}:
             for client in (remote, remote.with_token("a token of the old etcd")):
                 with self.subTest(name):
-                    self.assert_only_loopback(outcome(lambda call: next(call()), call=getattr(client, name)))
+                    self.assert_only_loopback(outcome(lambda method: next(method()), method=getattr(client, name)))
         put = ("/v3/kv/put", "POST", json.dumps({"key": "YQ=="}))
         self.assertEqual(https_client.plain(self.address(n1, PUBLIC), *put)[0], 401)
         self.assertEqual(local.items(), {})
@@ -56,7 +64,7 @@ class StrangersTest(tls_cluster.TlsTest):
         self.assertEqual(outcome(etcd_users.log_in(remote, "root").Put, key=b"a"), OK)
 
     def test_disabling_authentication_gives_a_remote_user_no_more_rights_and_keeps_its_watch(self) -> None:
-        n1 = self.start_node(EVERYWHERE, "--shards=1")
+        n1 = self.start_exposed(EVERYWHERE)
         root, remote = etcd_users.enable_auth(self.client(n1, "127.0.0.1")), self.client(n1, PUBLIC)
         etcd_users.add_tenant(root, "app", READWRITE=b"/app/")
         app = etcd_users.log_in(remote, "app")
@@ -67,15 +75,15 @@ class StrangersTest(tls_cluster.TlsTest):
         self.assertEqual(next(watch).events[0].kv.key, b"/app/k")
 
     def test_a_port_for_both_families_recognizes_loopback_in_each(self) -> None:
-        n1 = self.start_node("--etcd-listen=[::]:0", "--shards=1")
+        n1 = self.start_exposed("--etcd-listen=[::]:0")
         for host in ("127.0.0.1", "[::1]"):
             self.assertEqual(outcome(self.client(n1, host).Put, key=b"a"), OK, host)
         self.assert_only_loopback(outcome(self.client(n1, PUBLIC).Put, key=b"a"))
 
     def test_the_operator_can_admit_anybody_by_naming_a_tls_mode(self) -> None:
         for member in (
-            self.start_tls_node(EVERYWHERE, "--shards=1", "--tls-mode=transitional"),
-            self.start_node(EVERYWHERE, "--shards=1", "--tls-mode=off", name="plain"),
+            self.start_exposed(EVERYWHERE, *self.tls_flags("n1"), "--tls-mode=transitional"),
+            self.start_exposed(EVERYWHERE, "--tls-mode=off", name="plain"),
         ):
             self.assertEqual(outcome(self.client(member, PUBLIC).Put, key=b"a"), OK)
 

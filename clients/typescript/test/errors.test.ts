@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { DoNotRetryError, handlerFailure, RetryLaterError, TroupeError } from "../src/errors.js";
+import { DoNotRetryError, handlerFailure, publicErrorOf, received, RetryLaterError, TroupeError } from "../src/errors.js";
 
 const later = new RetryLaterError(5, "busy");
 const gone = new TroupeError("NOT_FOUND", "gone");
@@ -51,4 +51,18 @@ test("a cause decides neither the code nor the retry", () => {
 test("the deciding member of a large group is not cut off", () => {
   const others = Array.from({ length: 200 }, (_, i) => new Error(`connection ${String(i)} was refused`));
   assert.match(handlerFailure(new AggregateError([...others, gone], "all")).error, /^gone, in all: /);
+});
+
+test("only the text that a handler chose is public", () => {
+  const secret = new Error("hunter2");
+  for (const [thrown, text] of [
+    [secret, ""],
+    [new Error("failed", { cause: gone }), ""],
+    [Object.assign(new TroupeError("FAILED_PRECONDITION", "closed"), { cause: secret }), "closed"],
+    [new AggregateError([secret, gone], "hunter2"), "gone"],
+    [received(new TroupeError("NOT_FOUND", "hunter2")), ""],
+    [received(new TroupeError("NOT_FOUND", "gone, caused by hunter2", "APPLICATION"), "gone"), "gone"],
+  ]) {
+    assert.equal(publicErrorOf(thrown), text);
+  }
 });

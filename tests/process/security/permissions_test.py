@@ -180,7 +180,7 @@ class UpgradeTest(PermissionsCase):
     def test_call_includes_inspect_until_the_upgrade_is_finalized(self) -> None:
         with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/release-0.7.tar.gz")) as files:
             files.extractall(os.path.join(self.directory, "stored"))
-        self.n1 = self.start_tls_node(data_dir=os.path.join(self.directory, "stored/n1"))
+        self.n1 = self.node(data_dir=os.path.join(self.directory, "stored/n1")).start(*self.tls_flags("n1"))
         self.assertIn("--call=calculator*", self.admin(self.n1, "auth", "role", "list"))
         loses, keeps = (self.add_user(self.n1, name, "--call=counter:a*") for name in ("loses", "keeps"))
         # A node of release 0.7 would ignore this grant.

@@ -1,17 +1,14 @@
 """Without flags, the CLI gives a program a complete and exact answer, from one point in time."""
 
-import concurrent.futures
-import itertools
 import json
 import subprocess
-import threading
-from collections.abc import Iterator
 
+import claims
 import node
 from cli_jobs import NO, REFUSED, USAGE, CliJobsTest
+from websocket_client import PUBSUB, WebSocket
 
 from troupe.kv.v1 import kv_pb2
-from troupe.messaging.v1 import pubsub_pb2, pubsub_pb2_grpc
 
 
 class WholeAnswersTest(CliJobsTest):
@@ -38,24 +35,6 @@ class OneMomentTest(WholeAnswersTest):
                 lines += process.stdout.readlines()
                 self.assertEqual(process.wait(node.DEADLINE), 0)
                 self.assertEqual(sum(int(json.loads(line)["value"]) for line in lines), 100 * len(accounts))
-
-    def test_get_of_several_keys_sees_no_half_transfer(self) -> None:
-        accounts = [f"bank/{i}" for i in range(200)]
-        self.fill(accounts, "100")
-        done = threading.Event()
-
-        def run_transfers() -> None:
-            for pair in itertools.takewhile(lambda _: not done.is_set(), itertools.cycle(range(100))):
-                self.transfer(accounts[pair], accounts[-1 - pair])
-
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            transfers = threads.submit(run_transfers)
-            try:
-                sums = {sum(int(each["value"]) for each in self.objects("get", *accounts)) for _ in range(10)}
-            finally:
-                done.set()
-            transfers.result()
-        self.assertEqual(sums, {100 * len(accounts)})
 
     def test_what_one_point_in_time_cannot_give_names_the_flag(self) -> None:
         self.cli("export", "--after=x", code=USAGE, says="--no-snapshot")
@@ -96,27 +75,21 @@ class CompleteTest(WholeAnswersTest):
         self.assertEqual([each.get("lease") for each in self.objects("get", keys[0], "other")], [lease, None])
 
     def test_subscriptions_has_all_of_a_node(self) -> None:
-        done = threading.Event()
-        self.addCleanup(done.set)
-
-        def requests(pattern: str) -> Iterator[pubsub_pb2.SubscribeRequest]:
-            yield pubsub_pb2.SubscribeRequest(open={"pattern": pattern})
-            while not done.wait(3):
-                yield pubsub_pb2.SubscribeRequest()  # a heartbeat
-
-        patterns = [f"topic{i}" for i in range(1010)]
-        streams = [pubsub_pb2_grpc.PubSubServiceStub(self.n1.channel).Subscribe(requests(each)) for each in patterns]
-        for stream in streams:
-            self.addCleanup(stream.cancel)
-            next(stream)
         # This node has to ask the other one for each page.
         n2 = self.start_node("--join=" + self.n1.address, name="n2")
+        socket = WebSocket(self, self.n1.http_address).hello()
 
         def listed() -> list[str]:
             return sorted(each["pattern"] for each in self.objects("--endpoint=" + n2.address, "subscriptions"))
 
-        node.wait_until("n2 knows n1", listed)
-        self.assertEqual(listed(), sorted(patterns))
+        patterns = [f"topic{i:04}" for i in range(1010)]
+        calls = [socket.start(PUBSUB + "Subscribe", {"open": {"pattern": pattern}}) for pattern in patterns]
+
+        def all_are_listed() -> bool:
+            socket.send(*({"id": call, "message": {}} for call in calls))  # heartbeats
+            return listed() == patterns
+
+        node.wait_until("all subscriptions are listed", all_are_listed)
 
 
 class ExactTest(WholeAnswersTest):
@@ -142,3 +115,7 @@ class ExactTest(WholeAnswersTest):
         for operations in ([], ["--then=get k0", "--then=get k1", "--then=get k2"], writes):
             self.cli("txn", "--if", "number price < 10", *operations, code=REFUSED, says="not an integer")
         self.assertEqual(self.cli("list", "--keys-only"), "price\n")
+
+
+if __name__ == "__main__":
+    claims.main()

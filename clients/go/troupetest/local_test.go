@@ -29,6 +29,12 @@ func TestClockStopsAtEachTick(t *testing.T) {
 	}
 }
 
+func TestKitIgnoresTheCaOfARealCluster(t *testing.T) {
+	t.Setenv("TROUPE_TLS_CA", "/no/such/file")
+	f := fixture{t, troupetest.InProcess(t, newType("account", nil))}
+	f.expect(0, "account:a", "get", nil)
+}
+
 func TestOnlyAnUnchangedCronScheduleKeepsItsWaitingTick(t *testing.T) {
 	for zone, ticks := range map[string]int{"": 1, "UTC": 1, "Asia/Tokyo": 0} {
 		f := fixture{t, troupetest.InProcess(t)}

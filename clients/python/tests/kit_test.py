@@ -795,6 +795,11 @@ class NodeProcessTest(unittest.TestCase):
         self.assertEqual(os.listdir(self.directory), [])
 
     @needs_node
+    def test_the_kit_ignores_the_ca_of_a_real_cluster(self):
+        with mock.patch.dict(os.environ, TROUPE_TLS_CA="/no/such/file"), NodeKit() as kit:
+            kit.client.set("k", "v")
+
+    @needs_node
     def test_the_node_goes_when_the_test_is_killed(self):
         code = "import troupe.testing; node = troupe.testing.Node(); print(node.endpoint, flush=True); input()"
         options = {"env": {**os.environ, "TMPDIR": self.directory}, "start_new_session": True, "text": True}

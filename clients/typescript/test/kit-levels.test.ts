@@ -171,8 +171,8 @@ test("a node and its data are removed when the test's process is killed", { skip
   const directory = temporaryDirectory(t);
   const script = `import { startWithNode } from ${JSON.stringify(new URL("../src/testing/index.js", import.meta.url))};
     console.log((await startWithNode([])).endpoint);`;
-  // The node must ignore the variables that would configure it.
-  const env = { ...process.env, TMPDIR: directory, TROUPE_REPLICAS: "none" };
+  // The node must ignore the variables that would configure it, and the kit's client the CA of a real cluster.
+  const env = { ...process.env, TMPDIR: directory, TROUPE_REPLICAS: "none", TROUPE_TLS_CA: "/no/such/file" };
   const child = spawn(process.execPath, ["--input-type=module", "-e", script], { env, stdio: ["ignore", "pipe", 2] });
   t.after(() => child.kill());
   const endpoints = String(await once(child.stdout ?? assert.fail(), "data")).trim();

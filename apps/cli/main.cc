@@ -178,6 +178,8 @@ ExitCode Main(const Statement& words, std::vector<std::string> environment) {
   console.out_is_terminal = isatty(STDOUT_FILENO) != 0;
 
   const absl::StatusOr<Settings> settings = SettingsFromEnvironment(std::getenv, isatty(STDOUT_FILENO));
+  // The clients would read it too, and so undo an empty --tls-ca. Child processes get Console::environment.
+  unsetenv("TROUPE_TLS_CA");
   const absl::StatusOr<Invocation> invocation =
       settings.ok() ? ParseArguments(words, *settings, Source::kShell) : settings.status();
   if (!invocation.ok()) {

@@ -87,6 +87,10 @@ class RefusalTest(tls_cluster.TlsTest):
     def test_a_node_without_tls_is_named_as_such(self):
         self.assert_refusal(self.start_node(), self.tls_flags("admin"), NO_CONNECTION, "does not speak TLS")
 
+    def test_an_empty_flag_overrides_the_variable_of_the_ca(self) -> None:
+        self.run_cli("--endpoint=" + self.start_node().address, "--tls-ca=", "set", "k", "v",
+                     TROUPE_TLS_CA=self.cert_file("ca.crt"))
+
     def test_a_stalled_handshake_ends_at_the_timeout(self):
         with socket.create_server(("127.0.0.1", 0)) as silent:
             done = self.run_cli(f"--endpoint=127.0.0.1:{silent.getsockname()[1]}", "--timeout=200ms",

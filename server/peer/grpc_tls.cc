@@ -104,7 +104,7 @@ void WatchServer(const grpc::ClientContext& context, RevocationCheck& check) {
   if (auth == nullptr) return;
   std::string chain;
   for (const char* property : {GRPC_X509_PEM_CERT_PROPERTY_NAME, GRPC_X509_PEM_CERT_CHAIN_PROPERTY_NAME}) {
-    for (const grpc::string_ref pem : auth->FindPropertyValues(property)) chain.append(pem.data(), pem.size());
+    for (const grpc::string_ref& pem : auth->FindPropertyValues(property)) chain.append(pem.data(), pem.size());
   }
   check.SetPresentedChain(chain);
 }

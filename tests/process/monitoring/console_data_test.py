@@ -12,6 +12,7 @@ import python_worker
 from browser_case import CONTRAST, POOR_CONTRASTS, BrowserCase, LoginCase
 from selenium.webdriver.common.keys import Keys
 from troupe.actor.v1 import actor_pb2
+from troupe.cluster.v1 import placement_pb2, placement_pb2_grpc
 from troupe.kv.v1 import kv_pb2
 from troupe.messaging.v1 import durable_topics_pb2 as topics_pb2
 from troupe.messaging.v1 import durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
@@ -105,6 +106,23 @@ class TopicTest(DataCase):
         self.find("#feeds tr", "sum counter Add running")
         self.check_appearance("feeds")
         self.assert_no_complaints()
+
+    def test_counts_and_pages_pass_over_the_numbers_that_a_restore_has_skipped(self):
+        self.create("log", [b"x"] * 25)
+        self.topics.CommitCursor(topics_pb2.CommitCursorRequest(topic="log", consumer="slow", next=21))
+        restored = placement_pb2.ConfigurePlacementRequest(number_floor=500)
+        placement_pb2_grpc.PlacementServiceStub(self.n1.channel).ConfigurePlacement(restored)
+        self.append("log", [b"x"] * 5)
+        self.open("topic/log")
+        self.find("#consumers tr", "slow 21 10 0 0")
+        self.await_texts("#records td:first-child", *map(str, [*range(11, 26), *range(501, 506)]))
+        self.open("topic/log?from=100")
+        self.await_records(501, 505)
+        self.assertEqual(self.texts("#records .warn"), ())
+        self.find("#records .pager a", "Older").click()
+        self.await_records(6, 25)
+        self.open("topic/log?record=100")
+        self.find("#topic", "No record has this number")
 
     def test_missing_records_are_explained(self):
         self.create("log", [], max_messages=5)

@@ -204,8 +204,6 @@ void SwimDriver::SendAndTell(swim::Effects effects, Context& context) {
 
 // The core knows only that nobody answers. The transport often knows why.
 void SwimDriver::AddReasons(swim::Event& event) const {
-  // The last refusal would only repeat what this list says.
-  if (!event.unjoined_seeds.empty()) event.words.clear();
   for (const std::string& seed : event.seeds) {
     const std::string why = transport_.WhyUnreached(seed);
     if (!why.empty()) absl::StrAppend(&event.words, event.words.empty() ? "" : "; ", why);

@@ -121,7 +121,7 @@ void Swim::AskSeeds(Step step) {
 void Swim::Complain(Step step) {
   joining_->next_complaint = step.now + config_.no_answer_again;
   const auto is_stale = [&](const auto& seed) { return step.now - seed.second > 2 * config_.join_retry_limit; };
-  if (std::erase_if(joining_->unjoined_seeds, is_stale) > 0) joining_->last_refusal.clear();
+  std::erase_if(joining_->unjoined_seeds, is_stale);
   Event event{
       .kind = Event::Kind::kNoAnswer, .member = *Find(self_.name), .words = joining_->last_refusal, .seeds = seeds_};
   for (const auto& [address, answered] : joining_->unjoined_seeds) event.unjoined_seeds.push_back(address);
@@ -166,9 +166,11 @@ void Swim::OnRefusal(Step step, const Message& message, const JoinAnswer& answer
       return;
     }
   }
-  if (joining_) joining_->last_refusal = answer.refusal;
   if (joining_ && cluster_id_.empty() && message.cluster_id.empty()) {
+    // Its words would only repeat that list, and hide the reason of a seed that has a cluster.
     NoteUnjoinedSeed(message.from.address, step.now, config_, *joining_);
+  } else if (joining_) {
+    joining_->last_refusal = answer.refusal;
   }
   if (!answer.final) return;
   if (cluster_id_.empty() || message.cluster_id == cluster_id_ || Supersedes(message.cluster_id, cluster_id_)) {

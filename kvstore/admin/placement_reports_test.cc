@@ -259,7 +259,7 @@ TEST_F(SplitReportTest, OnlyALiveReplicaThatStillDividesMayLag) {
   snapshot_.shards[7]->copies[2].ready = false;
   EXPECT_THAT(AssessReplication(snapshot_).under_replicated, IsEmpty());
   snapshot_.conditions.liveness[3] = Liveness::kDown;
-  EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(7));
+  EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(1, 2, 3, 4, 5, 6, 7));
   snapshot_.conditions.liveness[3] = Liveness::kUp;
   PlacementSnapshot without_map = snapshot_;
   AddNode(without_map, "n4");

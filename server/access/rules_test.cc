@@ -130,6 +130,8 @@ constexpr ReviewedInspection kReviewedInspections[] = {
     {"ListDeadLetters", "type: 'login'", AccessKind::kInspect},
     {"GetActorStatus", "actor: 'login:a'", AccessKind::kCallOrInspect},
     {"ListVirtualActors", "type: 'login'", AccessKind::kCallOrInspect},
+    {"GetRun", "actor: 'login:a'", AccessKind::kCallOrInspect},
+    {"ListRuns", "type: 'login'", AccessKind::kCallOrInspect},
 };
 
 TEST(AccessRulesTest, AnActorsDataNeedsThePermissionToInspectIt) {

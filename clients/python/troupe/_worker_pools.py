@@ -68,7 +68,9 @@ class AsyncPool:
             return []
         request = pb.SubmitRequest(pool=self._name, tasks=wire)
         response = await self._connection.call(_SUBMIT, request, timeout, hold=math.inf)
-        return [error_for(r.code, r.error, "APPLICATION", r.public_error) if r.code else r.data for r in response.results]
+        return [
+            error_for(r.code, r.error, "APPLICATION", r.public_error) if r.code else r.data for r in response.results
+        ]
 
     async def serve(
         self, handler: TaskHandler, *, size: int = 1, batch_size: int = 0, timeout: Duration | None = None

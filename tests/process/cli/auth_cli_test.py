@@ -54,7 +54,7 @@ class AuthCliTest(tls_cluster.TlsTest):
         self.assertEqual(json.loads(self.run_cli(*as_bob, TROUPE_TOKEN=token).stdout), {
             "user": "bob", "authenticated_by": "token", "tls_mode": "required",
             "permissions": {"read": ["app/", "b/"], "write": ["app/"], "call": [], "publish": [], "subscribe": [],
-                            "pool": [], "host": [], "manage": [], "monitor": True, "admin": False}})
+                            "inspect": [], "pool": [], "host": [], "manage": [], "monitor": True, "admin": False}})
         self.assertEqual(self.admin(n1, "auth", "token", "revoke", token), f"OK  revoked token {token_id}\n")
         self.assertIn("revoked", self.run_cli(*as_bob, code=REFUSED, TROUPE_TOKEN=token).stderr)
         n1.stop()

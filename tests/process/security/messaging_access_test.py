@@ -146,7 +146,7 @@ class MessagingAccessTest(HttpsCase):
                 OpenStream(self, bob.hosts.Host, hosting("kept-too", name), **options),
             ]
 
-        bob = self.services("bob", *grants("kept"), *grants("lost"))
+        bob = self.services("bob", *grants("kept*"), *grants("lost"))
         self.root.states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="lost"))
         watch = bob.states.WatchState(state_pools_pb2.GetStateRequest(pool="lost"), timeout=node.DEADLINE)
         next(watch)

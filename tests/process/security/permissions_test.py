@@ -104,7 +104,7 @@ class InspectTest(PermissionsCase):
         self.assertEqual(status.dead_letter_count, 1)
         self.assertIn("--inspect", status.last_error)
         inspector = self.inspector()
-        for command, code in (("status", 0), ("describe", REFUSED), ("dead", REFUSED)):
+        for command, code in (("status", 0), ("describe", REFUSED), ("dead-letters", REFUSED)):
             shown = self.cli(self.caller, "actor", command, "login:a", code=code)
             self.assertNotIn(SECRET, shown)
             self.assertIn("--inspect", shown)
@@ -131,6 +131,15 @@ class InspectTest(PermissionsCase):
         self.assertEqual(self.errors_of(self.inspector(), **grouped), [grouped["error"]] * 3)
         errors = self.errors_of(self.caller, code=FAILED_PRECONDITION, error=SECRET, public_error="")
         self.assertEqual(errors[-1], "internal error in message " + self.invocation.turns[0].message_id)
+
+    def test_the_chosen_text_comes_through_another_node(self) -> None:
+        n2 = self.start_tls_node("--join=" + self.n1.address, "--storage=off", name="n2")
+        remote = Services(self.connect(n2, token=self.caller))
+        status = virtual_pb2.GetActorStatusRequest(actor="login:a")
+        node.wait_until("n2 serves", lambda: remote.virtual.GetActorStatus.future(status).code() == Code.OK)
+        error = self.during(lambda: remote.actors.Ask.future(RUN, timeout=node.DEADLINE).details(),
+                            turns=[{"code": FAILED_PRECONDITION, "error": SECRET, "public_error": "closed"}])
+        self.assertEqual(error, "closed; the message was delivered")
 
     def test_a_retry_gets_no_more_than_the_first_attempt(self) -> None:
         keyed = actor_pb2.Call(actor="login:a", message="run", idempotency_key="k")

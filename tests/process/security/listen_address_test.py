@@ -101,7 +101,9 @@ class LoopbackByMistakeTest(HostsCase):
         self.nodes[-1].kill()
         n2.stop()
         n2.start("--join=" + n1.address, listen="10.0.2.2:7101", tracer=host2)
-        self.assertNotIn("loopback address", self.await_status([], n1.address, "10.0.2.2:7101"))
+        healthy = self.execute(node.CLI, "--endpoint=" + n1.address, "status", "--wait=healthy", "--timeout=25s")
+        self.assertEqual(healthy.returncode, 0, healthy.stdout)
+        self.assertNotIn("loopback address", healthy.stdout)
 
     def test_a_loopback_address_in_advertise_is_named(self) -> None:
         n1 = self.start_node("--shards=1", listen="10.0.1.2:7101", tracer=self.network.add_host(1))

@@ -72,10 +72,10 @@ function logTable(run) {
 }
 
 export function runView(found) {
-  const {run, values_withheld: withheld} = found;
+  const {run} = found;
   const waiting = FINISHED.has(run.status) ? [] : waits(found);
   const titled = (title, content) => [h('h3', null, title), content];
-  const signalRow = (signal) => [mono(signal.name), !withheld && value(signal.value_json)];
+  const signalRow = (signal) => [mono(signal.name), value(signal.value_json)];
   return [
     figures(['Status', h('span', {class: FINISHED.get(run.status)}, run.status.toLowerCase())],
       run.cancel_requested && run.status !== 'CANCELLED' && ['Cancellation', 'requested'],
@@ -84,10 +84,9 @@ export function runView(found) {
     waiting.length > 0 && titled('Waiting for', h('ul', {id: 'run-waits'}, waiting.map((wait) => h('li', null, wait)))),
     run.status === 'COMPLETED' && titled('Result', h('p', {id: 'run-result'}, value(run.result_json))),
     run.error && titled('Error', h('p', {id: 'run-error', class: 'bad'}, errorText(run.error))),
-    run.status !== 'PENDING' && !withheld && titled('Input', h('p', {id: 'run-input'}, value(run.input_json))),
+    run.status !== 'PENDING' && titled('Input', h('p', {id: 'run-input'}, value(run.input_json))),
     titled('Steps', run.entries.length > 0 ? h('div', {id: 'run-log'}, logTable(run)) : quiet('None so far.')),
     run.unread_signals.length > 0 && titled('Unread signals',
       h('div', {id: 'run-signals'}, table(['Signal', 'Value'], run.unread_signals.map(signalRow)))),
-    withheld && quiet('The input, and the values of steps and signals, need the permission --inspect.'),
   ];
 }

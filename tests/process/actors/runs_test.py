@@ -75,6 +75,9 @@ class RunsTest(RunsCase):
         self.service = virtual_pb2_grpc.VirtualActorServiceStub(self.n1.channel)
         self.worker = python_worker.start(self, self.n1, SOURCE)
 
+    def delete(self, actor: str) -> None:
+        self.service.DeleteActor(virtual_pb2.DeleteActorRequest(actor=actor), node.DEADLINE)
+
     def listed(self, workflow: str, **fields: Any) -> list[Any]:
         request, runs = virtual_pb2.ListRunsRequest(type=workflow, **fields), []
         while True:
@@ -99,7 +102,7 @@ class RunsTest(RunsCase):
         self.ask("order:1", "start", {"input": {}})
         node.wait_until("the step has finished", lambda: len(self.get("order:1").run.entries) == 2)
         waiting = self.service.GetRun.future(virtual_pb2.GetRunRequest(actor="order:1", wait_ms=20_000))
-        self.troupe("actor", "delete", "order:1")
+        self.delete("order:1")
         self.assertEqual(waiting.code(), Code.NOT_FOUND)
 
     def test_a_run_whose_first_message_waits_for_a_worker_is_pending(self) -> None:
@@ -118,16 +121,22 @@ class RunsTest(RunsCase):
         self.assertEqual([(step.entry, step.no_worker) for step in found.steps], [(i, False) for i in range(20)])
         self.assertIn("down", found.steps[19].error)
 
-    def test_a_bug_is_reported_and_the_outcome_that_meets_it_cannot_be_skipped(self) -> None:
+    def test_a_bug_in_the_function_is_reported(self) -> None:
         self.ask("buggy:1", "start", {"input": {"bug": "at once", "secret": SECRET}})
         self.assertIn(SECRET, self.get("buggy:1").function_error)
         self.ask("buggy:2", "start", {"input": {"bug": "after a step", "secret": SECRET}})
-        for actor in "buggy:1", "buggy:2":
-            node.wait_until("the function is retried", lambda actor=actor: self.get(actor).function_attempt > 1)
-            self.assertIn(SECRET, self.get(actor).function_error)
-            inbox = self.service.DescribeActor(virtual_pb2.DescribeActorRequest(actor=actor), node.DEADLINE).inbox
-            skip = virtual_pb2.ReplayDeadLettersRequest(actor=actor, skip=inbox.first_number)
-            self.assert_refused(Code.FAILED_PRECONDITION, self.service.ReplayDeadLetters, skip, says="actor delete")
+        node.wait_until("the function is retried", lambda: self.get("buggy:2").function_attempt > 1)
+        self.assertIn(SECRET, self.get("buggy:2").function_error)
+
+    def test_a_timer_or_an_outcome_that_meets_a_bug_cannot_be_skipped(self) -> None:
+        def inbox_of(actor: str) -> Any:
+            return self.service.DescribeActor(virtual_pb2.DescribeActorRequest(actor=actor), node.DEADLINE).inbox
+
+        for actor, bug, message in ("buggy:1", "at once", "wake"), ("buggy:2", "after a step", "step_done"):
+            self.ask(actor, "start", {"input": {"bug": bug, "secret": SECRET}})
+            node.wait_until("the function is retried", lambda actor=actor: inbox_of(actor).failures)
+            skip = virtual_pb2.ReplayDeadLettersRequest(actor=actor, skip=inbox_of(actor).first_number)
+            self.assert_refused(Code.FAILED_PRECONDITION, self.service.ReplayDeadLetters, skip, says=message)
 
     def test_runs_are_listed_in_order_and_filtered_in_the_node(self) -> None:
         for i, answer in enumerate(["yes", "no", "later", "no", "yes"]):
@@ -135,7 +144,7 @@ class RunsTest(RunsCase):
             self.signal(f"order:{i}", "approve", answer)
             if answer != "later":
                 self.await_end(f"order:{i}")
-        self.troupe("actor", "delete", "order:4")
+        self.delete("order:4")
         runs = self.listed("order", page_size=2)
         self.assertEqual([run.actor for run in runs], [f"order:{i}" for i in range(4)])
         self.assertEqual([run.status for run in runs], [Run.COMPLETED, Run.FAILED, Run.RUNNING, Run.FAILED])
@@ -160,7 +169,8 @@ class RunsTest(RunsCase):
             (Code.INVALID_ARGUMENT, "ListRuns", {"type": "order", "page_token": "YQ"}),
         ):
             with self.subTest(method=method, **fields):
-                self.assert_refused(code, getattr(self.service, method), getattr(virtual_pb2, method + "Request")(**fields))
+                request = getattr(virtual_pb2, method + "Request")(**fields)
+                self.assert_refused(code, getattr(self.service, method), request)
 
 
 class RunAccessTest(RunsCase, HttpsCase):
@@ -193,7 +203,8 @@ class RunAccessTest(RunsCase, HttpsCase):
         self.assertEqual(self.get("order:1", caller), whole)
 
         code, _, page = self.https("/api/v1/virtual/run?actor=order:1", token=token)
-        self.assertEqual((code, json.loads(page)["run"]["unread_signals"]), (200, [{"name": "unread", "value_json": ""}]))
+        self.assertEqual(code, 200)
+        self.assertEqual(json.loads(page)["run"]["unread_signals"], [{"name": "unread", "value_json": ""}])
         words = ("--endpoint=" + self.n1.address, "-o", "json", "workflow", "describe", "order", "1", "--wait")
         described = json.loads(self.run_cli(*words, TROUPE_TLS_CA=self.ca, TROUPE_TOKEN=token).stdout)
         self.assertEqual((described["result"], "input" in described), ([{"item": "tea"}, "yes"], False))

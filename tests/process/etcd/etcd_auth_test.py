@@ -261,6 +261,8 @@ class StreamTest(AuthCase):
         self.anonymous.Lock(name=b"job")
         waiter, renewals = self.anonymous.Lock(name=b"job", future=True), self.anonymous.LeaseKeepAlive()
         watches = [each.watch(key=b"a") for each in (self.anonymous, self.anonymous.with_token("of the old etcd"))]
+        renewals.send(ID=1)
+        next(renewals)
         self.anonymous.await_count(2)
         self.anonymous.AuthEnable()
         for call in (waiter.result, renewals.__next__, *(watch.__next__ for watch in watches)):

@@ -21,6 +21,7 @@ WATCHERS = {
     "Python": [os.environ["ETCD_PYTHON_CLIENTS"] + "/bin/python", os.path.dirname(__file__) + "/aetcd_watch.py"],
 }
 KEY = "/app/k"
+PATIENCE = 4 * node.DEADLINE  # a JVM starts slowly on a busy machine
 
 # After each, the user `app` may still read KEY. A client of root makes them, in this order.
 CHANGES: dict[str, Callable[[etcd_api.Client], object]] = {
@@ -73,7 +74,7 @@ class WatchersCase(ProgramsTest):
                 root.Put(key=KEY.encode(), value=value.encode())
                 return value in watcher.output().splitlines()
 
-            node.wait_until(f"the watch of {language} works after: {value}", delivered)
+            node.wait_until(f"the watch of {language} works after: {value}", delivered, PATIENCE)
 
     def await_check_of_streams(self) -> None:
         """Troupe checks all its streams twice a second, so an event right after a change would prove nothing."""

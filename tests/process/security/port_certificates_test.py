@@ -156,7 +156,7 @@ class ClientCaTest(PortCase):
             etcd_users.log_in(client, "root").Put(key=b"a")
         context = self.context(self.issuer, certificate)
         self.assertEqual(self.https(self.n1.etcd_address, context, "/v3/auth/user/list", "POST", "{}")[0], 400)
-        self.await_log(self.n1, "audit denial: .*--etcd-client-cert-auth")
+        self.n1.await_log("audit denial: .*--etcd-client-cert-auth")
 
     def test_an_ignored_name_does_not_lead_from_its_keyspace_to_the_default_one(self) -> None:
         flags = self.install_port("etcd", ca=self.old_ca)

@@ -46,11 +46,12 @@ std::string TurnPage(const Response& page, Request& request) {
 }
 
 // Prints page after page, up to --limit. `print_items(table, page)` returns the number of items that it has printed or
-// added to the table, or an error that ends the listing.
+// added to the table. `print_failure` gets the error of a request.
 template <typename Request, typename Response, typename PrintPage>
 ExitCode PrintActorPages(CommandCall call,
                          absl::StatusOr<Response> (VirtualActorApi::*read)(const Request&, absl::Duration),
-                         Request request, Table table, std::string_view if_empty, PrintPage print_items) {
+                         Request request, Table table, std::string_view if_empty, PrintPage print_items,
+                         decltype(&ActorRequestFailed) print_failure = ActorRequestFailed) {
   const std::string& name = call.invocation.arguments[0].text;
   const uint64_t limit = ListingLimit(call);
   uint64_t shown = 0;
@@ -58,12 +59,10 @@ ExitCode PrintActorPages(CommandCall call,
     const uint64_t wanted = limit == 0 ? kMaxActorItemsInPage : std::min(limit - shown, kMaxActorItemsInPage);
     request.set_page_size(static_cast<uint32_t>(wanted));
     const absl::StatusOr<Response> page = (call.virtual_actors->*read)(request, call.invocation.settings.timeout);
-    if (!page.ok()) return ActorRequestFailed(call, page.status(), name);
-    const absl::StatusOr<int> printed = print_items(table, *page);
+    if (!page.ok()) return print_failure(call, page.status(), name);
+    shown += static_cast<uint64_t>(print_items(table, *page));
     table.Print(call.print);
     if (call.print.interrupted()) return call.print.Interrupted();
-    if (!printed.ok()) return ActorRequestFailed(call, printed.status(), name);
-    shown += static_cast<uint64_t>(*printed);
     const std::string next = TurnPage(*page, request);
     if (next.empty()) return shown == 0 ? NothingStored(call, name, if_empty) : ExitCode::kDone;
     if (limit != 0 && shown >= limit) {

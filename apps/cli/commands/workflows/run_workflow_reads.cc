@@ -64,8 +64,14 @@ ExitCode GetRunFailed(CommandCall call, const absl::Status& error) {
   return unknown_type.has_value() ? call.print.Error(*unknown_type, ExitCode::kNo) : NoSuchRun(call);
 }
 
+ExitCode ListRunsFailed(CommandCall call, const absl::Status& error, const std::string& type) {
+  // The type is no workflow, which has the same exit code as a type that does not exist.
+  if (absl::IsFailedPrecondition(error)) return call.print.Error(Harmless(std::string(error.message())), ExitCode::kNo);
+  return ActorRequestFailed(call, error, type);
+}
+
 // Returns the number of runs that it has printed.
-absl::StatusOr<int> PrintRunsOfPage(CommandCall call, Table& table, const actor::v1::ListRunsResponse& page) {
+int PrintRunsOfPage(CommandCall call, Table& table, const actor::v1::ListRunsResponse& page) {
   for (const std::string& error : page.unreadable()) call.print.Note("note: left out, because " + Harmless(error));
   for (const actor::v1::Run& run : page.runs()) PrintRunItem(call.print, table, run);
   return page.runs_size();
@@ -103,9 +109,10 @@ ExitCode RunWorkflowList(CommandCall call) {
   request.set_type(call.invocation.arguments[0].text);
   request.set_page_token(AfterFlag(call));
   for (const std::string& name : call.invocation.ValuesOf("--status")) request.add_statuses(*RunStatusNamed(name));
-  return PrintActorPages(call, &VirtualActorApi::ListRuns, request, RunTable(),
-                         call.invocation.Has("--status") ? "no run has this status" : "no runs",
-                         [&](Table& table, const auto& page) { return PrintRunsOfPage(call, table, page); });
+  return PrintActorPages(
+      call, &VirtualActorApi::ListRuns, request, RunTable(),
+      call.invocation.Has("--status") ? "no run has this status" : "no runs",
+      [&](Table& table, const auto& page) { return PrintRunsOfPage(call, table, page); }, ListRunsFailed);
 }
 
 ExitCode RunWorkflowDescribe(CommandCall call) {

@@ -194,7 +194,7 @@ class FakeApi final : public KvApi {
     if (!failure.ok()) return failure;
     EventPage page;
     page.unreachable_nodes = unreachable_nodes;
-    const size_t from = query.page_token.empty() ? 0 : std::stoul(query.page_token);
+    const size_t from = query.page_token.empty() || query.page_token == "," ? 0 : std::stoul(query.page_token);
     page.events.assign(events.begin() + static_cast<std::ptrdiff_t>(from), events.end());
     page.next_page_token = std::to_string(events.size());
     return page;

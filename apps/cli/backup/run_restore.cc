@@ -278,7 +278,7 @@ Command DefineRestore() {
       .usage = "DIR [--FLAG...], or: restore --abandon",
       .arguments = {{.name = "DIR", .optional = true}},
       .flags = {{"--again", "", "resume an unfinished restore of this backup"},
-                {"--mix", "", "add to a cluster in use: write missing keys, even deleted ones, and keep the rest"},
+                {"--mix", "", "add to a cluster in use: write only the missing keys, even deleted ones"},
                 {"--abandon", "", "give up an unfinished restore, and let the cluster serve what it has"},
                 {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
                 {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},

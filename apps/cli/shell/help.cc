@@ -67,7 +67,8 @@ If one command of a line cannot be parsed, none runs, except with --keep-going.
          "key_base64" and "value_base64" instead of "key" and "value". A missing key's value is null
   raw    for get, only the bytes of the value; for other commands, the same as plain
 
-Only a table limits a listing by default. Results go to stdout. Errors, warnings and progress go to stderr.
+Only a table limits a listing by default.
+Results go to stdout. Errors, warnings and progress go to stderr.
 )"},
     {"columns", "the columns of the plain format",
      R"(Columns of -o plain

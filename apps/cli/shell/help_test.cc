@@ -60,7 +60,8 @@ TEST(HelpTest, EveryExampleParsesAndEverySubcommandHasOne) {
     std::set<const Subcommand*> shown;
     for (const std::string& line : LinesOf(std::string(command.examples))) {
       // A redirection at the end is for the user's shell.
-      const std::string words = line.substr(0, std::min(line.find(" >"), line.find(" <")));
+      const size_t unquoted = line.rfind('\'') + 1;
+      const std::string words = line.substr(0, std::min(line.find(" >", unquoted), line.find(" <", unquoted)));
       const auto invocation =
           ParseArguments(Tokenize(words, Semicolon::kIsText).value().at(0), settings, Source::kShell);
       ASSERT_TRUE(invocation.ok()) << line << ": " << invocation.status();

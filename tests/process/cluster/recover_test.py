@@ -224,7 +224,8 @@ class RecoverTest(node.NodeTest):
         n2.start(listen=n2.address, await_ready=False)
         n3.start(listen=address)
         self.assertTrue(all(has(n3, key) for key in KEYS))
-        self.assertEqual({put(n3, key).version >> 32 for key in KEYS}, {1})
+        floor = int(re.search(r"versions continue above (\d+)", resumed)[1])
+        self.assertEqual({(put(n3, key).version - floor) >> 32 for key in KEYS}, {0}, "the gap is added once")
 
     def unpack(self, version):
         """A stopped node on the directory of this format."""

@@ -21,8 +21,9 @@ absl::Status OnlyCopyDamaged(const absl::Status& why) {
   // This is no kDataLoss, for which --reinitialize would set the only copy aside.
   return absl::FailedPreconditionError(
       absl::StrCat(why.message(),
-                   "\n  no other node has a replica: put the directory back as it was, or restore a "
-                   "backup into a new cluster (troupe help restore)"));
+                   "\n  no other node has a replica that votes: put the directory back as it was, or restore a "
+                   "backup into a new cluster (troupe help restore); in a cluster of two nodes, you can also run "
+                   "troupe-node recover on the other node's directory"));
 }
 
 absl::Status Remove(rocksdb::Env& env, const std::string& directory) {

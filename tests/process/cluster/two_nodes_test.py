@@ -51,6 +51,9 @@ class TwoNodesTest(scale_cluster.ScaleTest):
         self.await_standbys()
         self.assertEqual(json.loads(self.troupe("verify", "-o", "json"))["keys"], len(self.keys))
 
+    def test_a_drain_says_that_no_standby_can_lead(self) -> None:
+        self.assertIn("no other node has a replica that votes", self.troupe("drain", "n1", code=6))
+
     def test_the_standbys_follow_splits(self) -> None:
         self.start_load()
         self.troupe("rebalance", "--shards=5")

@@ -71,8 +71,10 @@ std::string WhyLeadersStay(CommandCall call, const cluster::v1::Placement& place
     if (node.alive() && node.state() == cluster::v1::NODE_PLACEMENT_STATE_ACTIVE) candidates.insert(node.name());
   }
   std::vector<std::vector<std::string>> led;
+  // While the cluster is too small to replicate its map, a shard's second replica is a standby, which cannot lead.
+  const bool has_sole_voters = placement.map_nodes_size() == 1;
   for (const KvApi::ShardView& shard : map->shards) {
-    if (shard.leader == name) led.push_back(shard.copies);
+    if (shard.leader == name) led.push_back(has_sole_voters ? std::vector{name} : shard.copies);
   }
   if (placement.map_leader() == name) led.emplace_back(placement.map_nodes().begin(), placement.map_nodes().end());
   bool sole = true;
@@ -84,7 +86,8 @@ std::string WhyLeadersStay(CommandCall call, const cluster::v1::Placement& place
   }
   if (led.empty()) return "";
   if (!sole) return "the other replicas are on nodes that are down, draining or being decommissioned";
-  return "no other node has a replica; add nodes and use a replication factor of at least 3, or decommission the node";
+  return "no other node has a replica that votes; add nodes and use a replication factor of at least 3, or "
+         "decommission the node";
 }
 
 // Placement counts only the leaders that answer, so `name` may still lead one of these.

@@ -69,7 +69,8 @@ class BackupSplitTest(SplitBackupCase):
     def test_a_snapshot_is_read_by_its_old_positions(self):
         n1 = self.fill(self.start_node("--shards=3"))
         stub = actor_backups.backup_service(n1)
-        views = stub.OpenSnapshot(backup_pb2.OpenSnapshotRequest(known_version=node.NEWEST_VERSION), timeout=node.DEADLINE).shards
+        known = {"known_version": node.NEWEST_VERSION}
+        views = stub.OpenSnapshot(backup_pb2.OpenSnapshotRequest(**known), timeout=node.DEADLINE).shards
         split(n1, more=4)
         n1.kv.Delete(kv_pb2.DeleteRequest(key=KEYS[0]), timeout=node.DEADLINE)
         renewal = backup_pb2.ReadSystemRowsRequest(shard=1, moment=views[1].moment, renew_only=True)
@@ -83,7 +84,7 @@ class BackupSplitTest(SplitBackupCase):
         self.assertEqual(sum(row.key.startswith(b"h") for row in rows), len(COUNTERS))
 
         for code, call, request in (
-            ("INVALID_ARGUMENT", stub.HoldShard, backup_pb2.HoldShardRequest(shard=7, known_version=node.NEWEST_VERSION)),
+            ("INVALID_ARGUMENT", stub.HoldShard, backup_pb2.HoldShardRequest(shard=7, **known)),
             ("ABORTED", stub.ReadShard, backup_pb2.ReadShardRequest(moment=2**64 - 1)),
             ("ABORTED", stub.ReadShard, backup_pb2.ReadShardRequest(moment=2**32)),
         ):

@@ -274,7 +274,8 @@ TEST_F(Asking, WithoutAnAnswerItSaysSoAfterThreeSecondsAndEveryTenAndNamesTheSee
 }
 
 TEST_F(Asking, ARefusalForNowIsToldButNotFinal) {
-  HearAnswer({.refusal = "not yet", .final = false}, "");
+  HearAnswer({.refusal = "not yet", .final = false});
+  HearAnswer({.refusal = "in no cluster", .final = false}, "");
   EXPECT_TRUE(out.events.empty());
   RunFor(absl::Seconds(4));
   ASSERT_EQ(Events(), std::vector<Kind>{Kind::kNoAnswer});

@@ -43,7 +43,7 @@ namespace troupe {
 class FileGuard;
 
 // Whether a node that has lost its own copies may get them from others: from those that it knows from before, or if it
-// knows none, from those that it is told to join. Clusters of two nodes have one copy of each shard.
+// knows none, from those that it is told to join. Clusters of two nodes have one voter for each shard.
 bool OthersMayHaveCopies(const std::vector<std::string>& peers, bool join);
 // The error of a node that is to be replaced though nobody has copies. `why` says in its first line what is damaged,
 // and then advises --reinitialize.

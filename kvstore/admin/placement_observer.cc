@@ -62,27 +62,22 @@ void AskWhatDefersSplits(Cluster& cluster, const std::shared_ptr<const ClusterMa
   }
 }
 
-std::vector<swim::Node> LiveMembers(Cluster& cluster) {
-  std::vector<swim::Node> nodes;
-  for (const swim::Member& member : cluster.Members()) {
-    if (member.state == swim::State::kAlive) nodes.push_back(member.node);
-  }
-  return nodes;
-}
-
 // Gossip and the shards' leaders notice only after a while that a node has stopped. An operator who relied on them
-// could stop a second node meanwhile, so a member is up only if it has answered.
+// could stop a second node meanwhile. So a member is up if it has answered, even a suspected one, and otherwise down.
 void AddAnswersOfMembers(Cluster& cluster, const std::map<std::string, NodeProfile>& profiles,
                          PlacementSnapshot& snapshot) {
-  for (const swim::Node& member : LiveMembers(cluster)) {
-    if (const auto profile = profiles.find(member.id); profile != profiles.end()) {
-      const auto joining = std::ranges::find(snapshot.joining, member.name, &PlacementSnapshot::Joining::name);
+  for (const swim::Member& member : cluster.Members()) {
+    if (!swim::IsActive(member.state)) continue;
+    const ClusterMap::Node* const node = snapshot.map.Find(member.node.id);
+    if (const auto profile = profiles.find(member.node.id); profile != profiles.end()) {
+      if (node != nullptr) snapshot.conditions.liveness[node->number] = Liveness::kUp;
+      const auto joining = std::ranges::find(snapshot.joining, member.node.name, &PlacementSnapshot::Joining::name);
       if (joining != snapshot.joining.end()) joining->storage = profile->second.storage;
       continue;
     }
-    if (member.id == cluster.self().id) continue;
-    snapshot.silent.push_back(member);
-    const ClusterMap::Node* const node = snapshot.map.Find(member.id);
+    // A suspected member is down already, and gossip reports it.
+    if (member.state != swim::State::kAlive || member.node.id == cluster.self().id) continue;
+    snapshot.silent.push_back(member.node);
     if (node == nullptr) continue;
     snapshot.conditions.liveness[node->number] = Liveness::kDown;
     snapshot.conditions.space.erase(node->number);
@@ -131,7 +126,9 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
     }
   });
   std::vector<ProfiledNode> members;
-  for (const swim::Node& member : LiveMembers(cluster_)) members.push_back({.name = member.name, .id = member.id});
+  for (const swim::Member& member : cluster_.Members()) {
+    if (swim::IsActive(member.state)) members.push_back({.name = member.node.name, .id = member.node.id});
+  }
   AskProfiles(members, timeout, [answers](const std::vector<ProfiledNode>& nodes) {
     for (const ProfiledNode& node : nodes) {
       if (!node.profile.has_value()) continue;

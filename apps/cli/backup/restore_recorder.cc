@@ -64,17 +64,17 @@ absl::Status RestoreRecorder::CheckCluster(const KvApi::ClusterStatus& cluster, 
   // A cluster without keys may be in use for its actors or keyspaces.
   in_use_ = has_keys || mix || (again && is_own_backup_);
   if (mix) return absl::OkStatus();
-  if (last.id != 0 && !last.finished) {
+  // A restore finishes its record before it opens the cluster, and may have been interrupted in between.
+  if (last.id != 0 && (!last.finished || IsClosedForRestore(call_))) {
     if (last.id == IdOfBackup(manifest_)) return absl::OkStatus();
     return absl::AlreadyExistsError(absl::StrCat(
         "the cluster has an unfinished restore of ", Escaped(last.description),
         ", and this is another one: ", DescribeBackup(manifest_),
         "; nothing was restored; resume with the first, restore into a new cluster, or combine the two with --mix"));
   }
-  // A restore may have been interrupted before it was recorded, or between finishing its record and opening the
-  // cluster.
+  // A restore may have been interrupted before it was recorded.
   const bool is_new_cluster = last.id == 0 && !in_use_;
-  if (!again || is_new_cluster || IsClosedForRestore(call_)) return absl::OkStatus();
+  if (!again || is_new_cluster) return absl::OkStatus();
   return absl::AlreadyExistsError(absl::StrCat(
       "no restore is unfinished, so --again has nothing to resume",
       last.id == 0 ? "" : "; the cluster was restored from " + Escaped(last.description),

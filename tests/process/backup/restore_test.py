@@ -106,6 +106,16 @@ class RestoreTest(actor_backups.ActorBackupCase):
             self.troupe(target, "restore", self.backup, "--again")
             self.assertEqual(self.troupe(target, "count").replace(",", ""), "1500\n")
 
+    def test_again_takes_no_other_backup_while_the_cluster_is_still_closed(self):
+        self.back_up_twice()
+        steps = []
+        self.troupe(Relay(self, self.target, steps.append), "restore", self.backup)
+        target = self.start_node("--shards=1", name="closed")
+        self.kill_after("RecordRestore", steps.count("RecordRestore"), target, "restore", self.backup)
+        self.assertIn("this is another one", self.troupe(target, "restore", self.later, "--again", code=5))
+        self.troupe(target, "restore", self.backup, "--again")
+        self.troupe(target, "get", "later", code=1)
+
     def test_a_program_that_does_not_know_the_cluster_version_takes_no_backup(self):
         service = actor_backups.backup_service(self.source)
         for call, request in ((service.OpenSnapshot, backup_pb2.OpenSnapshotRequest()),

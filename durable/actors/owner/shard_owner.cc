@@ -35,6 +35,12 @@ absl::Status StorageFailure(const std::string& actor, const absl::Status& cause)
   return Undelivered(reason, absl::StrCat("the shard of ", actor, " cannot serve it (", cause.message(), ")"));
 }
 
+// The node that has admitted a call may just have started, with a saved map from before a restore or an upgrade.
+void RaiseExcerpt(const ClusterMap& map, pb::MapExcerpt& excerpt) {
+  excerpt.set_version(std::max(excerpt.version(), map.version));
+  excerpt.set_number_floor(std::max(excerpt.number_floor(), map.number_floor));
+}
+
 }  // namespace
 
 ShardOwner::ShardOwner(const OwnerEnv* env, OwnerSettings settings, ShardId shard,
@@ -63,6 +69,7 @@ void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Con
     return reply(
         Undelivered(CallError::OVERLOADED, absl::StrCat("shard ", shard_, " has too many busy actors: retry later")));
   }
+  if (call.has_map()) RaiseExcerpt(*env_.router.routes().shared_map(), *call.mutable_map());
   if (TryRunDirectly(call, reply, context)) return;
   const ActivationTable::Found found = table_.Use(call.call().actor(), call.durable());
   if (found.actor->activation.durable() != call.durable()) {

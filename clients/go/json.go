@@ -35,5 +35,3 @@ func encodedOrInvalid(text string, err error) (string, error) {
 }
 
 func decodeJSON(name, text string, target any) error { return jsonvalue.Decode(name, text, target) }
-
-func unmarshalJSON(text string, target any) error { return jsonvalue.Unmarshal(text, target) }

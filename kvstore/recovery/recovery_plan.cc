@@ -244,22 +244,35 @@ bool IsRolledBack(const RecoveryReport& report, const std::vector<RecoveryReport
   });
 }
 
+// Whether the report has a log or a state of a shard whose only voter is on this node.
+bool HasShardWithSoleVoterOn(uint32_t node, const RecoveryReport& report) {
+  const auto is_sole_voter = [node](const auto& voters) {
+    return voters.size() == 1 && NodeOf(raft::ReplicaId(voters[0])) == node;
+  };
+  const auto log_counts = [&](const RecoveryReport::Replica& log) {
+    return log.shard() != kMapShard && log.last_index() > 0 && is_sole_voter(log.voters());
+  };
+  const auto state_counts = [&](const RecoveryReport::State& state) {
+    return !state.is_map() && state.index() > 0 && is_sole_voter(state.voters());
+  };
+  return std::ranges::any_of(report.replicas(), log_counts) || std::ranges::any_of(report.states(), state_counts);
+}
+
 // A sole voter needs nobody to accept writes, so it may have gone on from its older state. It and its standby then have
-// different histories, and choosing the better log for each shard would mix those.
-absl::Status CheckOneHistory(const RecoveryReport& rolled_back, const std::vector<RecoveryReport>& reports) {
-  for (const RecoveryReport::Replica& replica : rolled_back.replicas()) {
-    const bool is_sole_voter = replica.voters_size() == 1 && replica.voters(0) == replica.id();
-    if (!is_sole_voter || replica.shard() == kMapShard) continue;
-    for (const RecoveryReport& other : reports) {
-      const auto has_data = [&](const RecoveryReport::Replica& each) {
-        return each.shard() == replica.shard() && each.last_index() > 0;
-      };
-      if (&other == &rolled_back || std::ranges::none_of(other.replicas(), has_data)) continue;
-      return absl::FailedPreconditionError(absl::StrCat(
-          "the directory of node ", rolled_back.node_name(), " was rolled back, so it and that of node ",
-          other.node_name(), " may each have writes that the other lacks\n  name only the one to continue from, and ",
-          "keep the other; to read both, recover each by itself and use troupe export"));
-    }
+// different histories, and choosing the better source for each shard would mix those. The shards are not compared one
+// by one, because each history may have split them differently. A shard that has moved away has another voter, and is
+// no standby.
+absl::Status CheckOneHistory(const RecoveryReport& rolled_back, const std::vector<RecoveryReport>& reports,
+                             const ClusterMap& map) {
+  const ClusterMap::Node* node = map.Find(rolled_back.node_id());
+  CHECK(node != nullptr) << "the new map has every survivor";
+  if (!HasShardWithSoleVoterOn(node->number, rolled_back)) return absl::OkStatus();
+  for (const RecoveryReport& other : reports) {
+    if (&other == &rolled_back || !HasShardWithSoleVoterOn(node->number, other)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the directory of node ", rolled_back.node_name(), " was rolled back, so it and that of node ",
+        other.node_name(), " may each have writes that the other lacks\n  name only the one to continue from, and ",
+        "keep the other; to read both, recover each by itself and use troupe export"));
   }
   return absl::OkStatus();
 }
@@ -491,7 +504,7 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
   Plan plan;
   for (const RecoveryReport& report : reports) {
     if (!IsRolledBack(report, reports)) continue;
-    if (absl::Status one = CheckOneHistory(report, reports); !one.ok()) return one;
+    if (absl::Status one = CheckOneHistory(report, reports, *map); !one.ok()) return one;
     plan.add_rolled_back_nodes(report.node_name());
   }
   ChooseVoters(reports, old, *shards, *map, plan);

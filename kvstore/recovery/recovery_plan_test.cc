@@ -20,6 +20,7 @@
 #include "kvstore/storage/memory/memory_state_store.h"
 #include "kvstore/storage/restore.h"
 #include "kvstore/store/raise_revision.h"
+#include "troupe/internal/v1/membership.pb.h"
 
 namespace troupe::recovery {
 namespace {
@@ -236,6 +237,56 @@ TEST(RecoveryPlanTest, AnEditedPlanIsRejected) {
 }
 
 // Node 2 has an uncommitted tail in shard 0, and a truncated log without a state in shard 1.
+// Adds that the node has seen a process of n1 that n1's directory does not know.
+RecoveryReport AsWitnessOfRollback(RecoveryReport report) {
+  internal::v1::LineageFile file;
+  file.set_cluster_id(report.cluster_id());
+  internal::v1::LineageMark& seen = *(*file.mutable_peers())[IdOf(1)].mutable_seen();
+  seen.set_token(1);
+  seen.set_generation(2);
+  seen.set_progress(1);
+  report.set_lineage(file.SerializeAsString());
+  return report;
+}
+
+RecoveryReport WithoutLog(RecoveryReport report) {
+  report.set_log_damage("lost");
+  for (const RecoveryReport::Replica& replica : report.replicas()) {
+    RecoveryReport::State& state = *report.add_states();
+    state.set_id(replica.shard() + 1);
+    state.set_term(replica.last_term());
+    state.set_index(replica.last_index());
+    *state.mutable_voters() = replica.voters();
+  }
+  report.clear_replicas();
+  return report;
+}
+
+TEST(RecoveryPlanTest, ARolledBackVoterIsNotCombinedWithItsStandbyEvenWithoutLogs) {
+  const RecoveryReport voter = NodeWith(1, {{0, 2, 9, {1}}, {1, 2, 5, {1}}});
+  const RecoveryReport standby = AsWitnessOfRollback(NodeWith(2, {{0, 2, 5, {1}}, {1, 2, 9, {1}}}));
+  for (const RecoveryReport& first : {voter, WithoutLog(voter)}) {
+    for (const RecoveryReport& second : {standby, WithoutLog(standby)}) {
+      EXPECT_THAT(ErrorFor({first, second}), HasSubstr("name only the one to continue from"));
+    }
+  }
+}
+
+TEST(RecoveryPlanTest, ARolledBackVoterThatHasSplitIsNotCombinedWithItsStandby) {
+  const RecoveryReport voter = NodeWith(1, {{2, 2, 9, {1}}, {3, 2, 9, {1}}}, SplittingMap());
+  const RecoveryReport standby = AsWitnessOfRollback(NodeWith(2, {{0, 2, 5, {1}}, {1, 2, 5, {1}}}));
+  EXPECT_THAT(ErrorFor({voter, standby}), HasSubstr("name only the one to continue from"));
+}
+
+TEST(RecoveryPlanTest, AShardThatHasMovedAwayFromARolledBackNodeComesFromItsNewVoter) {
+  const absl::StatusOr<Plan> plan = PlanRecovery(
+      {NodeWith(1, {{0, 1, 5, {1}}, {1, 1, 5, {1}}}), AsWitnessOfRollback(NodeWith(2, {{1, 2, 9, {2}}}))}, {kShards});
+  ASSERT_EQ(plan.status(), absl::OkStatus());
+  EXPECT_THAT(plan->rolled_back_nodes(), ElementsAre("n1"));
+  EXPECT_EQ(plan->shards(0).node_name(), "n1");
+  EXPECT_EQ(plan->shards(1).node_name(), "n2");
+}
+
 class LogRewriteTest : public testing::Test {
  protected:
   LogRewriteTest() {

@@ -14,10 +14,11 @@ constexpr int kMaxRuns = 32;  // the processes that a directory stores of its ow
 constexpr size_t kMaxRememberedPeers = 256;
 constexpr size_t kMaxSessions = 16384;
 constexpr size_t kMaxHeldMessages = 4;  // per session
-// These three are multiples of Lineage::period_.
+// These four are multiples of Lineage::period_.
 constexpr int kGracePeriods = 3;       // how long a restart waits for peers that may know it to be outdated
 constexpr int kMaxHoldPeriods = 2;     // a message that was held for longer is dropped
 constexpr int kObjectionPeriods = 10;  // how long an objection lasts unless it is renewed
+constexpr int kMarkWaitPeriods = 10;   // how long Raft waits for a peer's mark; well above the peer's grace period
 constexpr Duration kReportInterval = absl::Seconds(10);
 
 bool IsAboutJoining(const swim::Message& message) {
@@ -78,7 +79,8 @@ Lineage::Effects Lineage::Receive(Instant now, swim::Message message, const std:
   effects.generation_reused = accepts && ShowsReusedGeneration(*stamp);
   ReportDivergence(now, session, effects);
   const bool is_new_process = accepts && Remember(session);
-  const bool changes_raft_peers = accepts != raft_peers_.contains(session.node.address);
+  const bool changes_raft_peers =
+      accepts != raft_peers_.contains(session.node.address) || (accepts && !session.admitted);
   // Refresh visits every session, so a message that changes nothing leaves it to the next tick.
   if (is_new_process || !settled_ || changes_raft_peers) Refresh(now, effects);
   return effects;
@@ -113,7 +115,8 @@ Lineage::Session& Lineage::SessionOf(const swim::Node& node, uint64_t token) {
     std::erase_if(sessions_, [this](const auto& entry) { return !raft_peers_.contains(entry.first); });
   }
   Session& session = sessions_[node.address];
-  if (session.process.token() != token || session.node.id != node.id) {
+  const bool is_new = session.process.token() != token || session.node.id != node.id;
+  if (is_new) {
     // Another process has this address now, and must not inherit the verdicts on the one before.
     const uint64_t previous = session.node.id == node.id ? session.node.generation : 0;
     session = {};
@@ -122,6 +125,8 @@ Lineage::Session& Lineage::SessionOf(const swim::Node& node, uint64_t token) {
   session.node = node;
   session.process.set_token(token);
   session.process.set_generation(node.generation);
+  // An earlier process of this node has saved the mark.
+  if (is_new && HasMarkOf(session)) session.mark_save = MarkSave::kDone;
   return session;
 }
 
@@ -279,8 +284,8 @@ Lineage::Effects Lineage::Tick(Instant now) {
   swim_.VisitMembers([&](const swim::Member& member) {
     if (!swim::IsActive(member.state) || member.node.name == swim_.self().name) return;
     const auto session = sessions_.find(member.node.address);
-    if (session != sessions_.end() && Accepts(session->second)) return;
-    // A ping starts the check with this member.
+    if (session != sessions_.end() && Accepts(session->second) && !session->second.wait_ends.has_value()) return;
+    // A ping starts the check with this member, or fetches the mark that its Raft messages wait for.
     Send(member.node.address, swim::Ping{.target = member.node.name}, /*reply=*/false, effects);
   });
   if (now > objection_ends_) objectors_.clear();
@@ -300,6 +305,35 @@ bool Lineage::HasHeardFromAll(const std::set<std::string>& accepted) const {
   for (const std::string& address : accepted) names.insert(sessions_.at(address).node.name);
   return std::all_of(file_.peers().begin(), file_.peers().end(),
                      [&](const auto& peer) { return names.contains(peer.second.name()); });
+}
+
+bool Lineage::HasMarkOf(const Session& session) const {
+  const Mark* const seen = SeenOf(session.node);
+  return seen != nullptr && seen->token() == session.process.token();
+}
+
+std::set<std::string> Lineage::Admit(Instant now, const std::set<std::string>& accepted) {
+  const auto is_live_storage_node = [this](const std::string& address) {
+    const Session& session = sessions_.at(address);
+    if (session.no_replicas) return false;
+    const std::optional<swim::Member> member = swim_.Find(session.node.name);
+    return member.has_value() && swim::IsActive(member->state);
+  };
+  const bool is_only_witness = is_storage_node_() && std::ranges::count_if(accepted, is_live_storage_node) < 2;
+  std::set<std::string> admitted;
+  for (const std::string& address : accepted) {
+    Session& session = sessions_.at(address);
+    // No snapshot of a directory is older than its first start.
+    const bool needs_mark = is_only_witness && !session.no_replicas && session.node.generation > 1;
+    if (!session.admitted && needs_mark && session.mark_save != MarkSave::kDone) {
+      if (!session.wait_ends.has_value()) session.wait_ends = now + kMarkWaitPeriods * period_;
+      if (now < *session.wait_ends) continue;
+    }
+    session.wait_ends.reset();
+    session.admitted = true;
+    admitted.insert(address);
+  }
+  return admitted;
 }
 
 internal::v1::LineageFile Lineage::FileWith(uint64_t progress) const {
@@ -323,8 +357,8 @@ void Lineage::Refresh(Instant now, Effects& effects) {
   settled_ = settled_ || now - started_ >= kGracePeriods * period_ || HasHeardFromAll(accepted);
   if (!settled_) return;
   for (const std::string& address : accepted) met_storage_node_ |= !sessions_.at(address).no_replicas;
-  if (accepted != raft_peers_) {
-    raft_peers_ = std::move(accepted);
+  if (std::set<std::string> admitted = Admit(now, accepted); admitted != raft_peers_) {
+    raft_peers_ = std::move(admitted);
     effects.raft_peers = raft_peers_;
   }
   SaveProgressIfDue(now, effects);
@@ -340,6 +374,9 @@ void Lineage::SaveProgressIfDue(Instant now, Effects& effects) {
 void Lineage::Save(uint64_t progress, Effects& effects) {
   CHECK(!saving_.has_value()) << "OnSaved could not tell two saves apart";
   saving_ = progress;
+  for (auto& [address, session] : sessions_) {
+    if (session.mark_save == MarkSave::kNotBegun && HasMarkOf(session)) session.mark_save = MarkSave::kRunning;
+  }
   effects.save = FileWith(progress).SerializeAsString();
 }
 
@@ -347,6 +384,10 @@ void Lineage::OnSaved(bool ok) {
   // A refused process announces no further progress, so that its peers keep no trace of it.
   if (ok && !refused_ && saving_.has_value()) self_.set_progress(*saving_);
   saving_.reset();
+  // A failed save ends the wait too, because a node with a full disk must still take part in Raft.
+  for (auto& [address, session] : sessions_) {
+    if (session.mark_save == MarkSave::kRunning) session.mark_save = MarkSave::kDone;
+  }
 }
 
 void Lineage::Send(const std::string& address, decltype(swim::Message::body) body, bool reply, Effects& effects) const {

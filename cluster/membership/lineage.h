@@ -15,6 +15,11 @@
 // have answered. Otherwise it could form a quorum with a peer that knows no better, just before the one that does is
 // heard. Until then it announces nothing, so a start that is refused leaves no trace at its peers.
 //
+// Of two storage nodes, each is the only witness of the other, and a standby must never follow two histories. So such
+// a node accepts Raft messages from a restarted peer only once it has saved that process's mark. Any snapshot from
+// before that start is then found out, however briefly the process ran. A full disk on either side cannot provide the
+// mark, so the wait has a limit.
+//
 // An application node, which has no replicas, has no vote to forget, so its peers do not record its progress. They keep
 // what they saw while it had replicas. It is a witness, but its word ends no storage node: one that it finds outdated
 // stays out of Raft while the witness runs, unless it has met another storage node there already. The witness itself
@@ -79,6 +84,9 @@ class Lineage {
 
   static constexpr Instant kLongAgo = Instant::FromNanos(INT64_MIN);
 
+  // How far this node has got in saving the mark of a peer's process. A save that fails counts as done.
+  enum class MarkSave : uint8_t { kNotBegun, kRunning, kDone };
+
   // The check between this process and one process of a peer. It starts over when another process has the address.
   struct Session {
     swim::Node node;
@@ -95,6 +103,10 @@ class Lineage {
     // The peer's latest messages that wait for the check, with the times of their arrival.
     std::vector<std::pair<Instant, swim::Message>> held;
     Instant next_report = kLongAgo;  // no further kDiverged event about this peer is reported before this time
+    MarkSave mark_save = MarkSave::kNotBegun;
+    // Set while the peer is accepted, but its Raft messages wait for that save: when they stop waiting.
+    std::optional<Instant> wait_ends;
+    bool admitted = false;  // whether that wait is over, or was not needed
   };
 
   // Whether the message is from another process of this cluster. Only such a sender has a lineage to compare.
@@ -124,6 +136,9 @@ class Lineage {
   // Records how far an accepted peer has got. Returns whether the peer's process is new.
   bool Remember(const Session& session);
   bool HasHeardFromAll(const std::set<std::string>& accepted) const;
+  bool HasMarkOf(const Session& session) const;
+  // Those of the accepted addresses whose Raft messages need not wait for a save.
+  std::set<std::string> Admit(Instant now, const std::set<std::string>& accepted);
   internal::v1::LineageFile FileWith(uint64_t progress) const;
   void Save(uint64_t progress, Effects& effects);
   // Ends the grace period if it may. From then on, it updates the Raft peers and saves this process's progress.

@@ -16,6 +16,7 @@ struct Volume {
   std::string name;
   uint64_t generation = 1;
   std::string lineage = {};
+  bool full = false;
 };
 
 // One process, whose only seed is the other node.
@@ -29,8 +30,8 @@ struct Process {
   // Returns what it has to send.
   auto Take(LineageEffects effects) {
     if (effects.save.has_value()) {
-      directory.lineage = *effects.save;
-      lineage.OnSaved(true);
+      if (!directory.full) directory.lineage = *effects.save;
+      lineage.OnSaved(!directory.full);
     }
     if (effects.raft_peers.has_value()) has_raft_peer = !effects.raft_peers->empty();
     for (const swim::Event& event : effects.events) refused |= event.kind == swim::Event::Kind::kRefused;
@@ -71,6 +72,18 @@ class LineageTest : public testing::Test {
     return first.has_raft_peer;
   }
 
+  // Starts both nodes, and stops them as soon as `b` accepts Raft messages. Returns whether it did within 10 s.
+  bool RunUntilBAdmitsA() {
+    Process first(a_, "b", ++token_), second(b_, "a", ++token_);
+    for (int seconds = 0; seconds < 10; ++seconds) {
+      const Instant now = kStart + absl::Seconds(seconds);
+      Exchange(&first, &second, now);
+      if (second.has_raft_peer) return true;
+      for (Process* each : {&first, &second}) each->Take(each->lineage.Tick(now));
+    }
+    return false;
+  }
+
   Volume a_{"a"}, b_{"b"};
   uint64_t token_ = 0;
 };
@@ -80,6 +93,23 @@ TEST_F(LineageTest, ASnapshotFromBeforeAnyLineageStaysRefusedHoweverOftenItStart
   ASSERT_TRUE(Run(a_));
   for (int start = 0; start < 40; ++start) EXPECT_FALSE(Run(snapshot));
   EXPECT_TRUE(Run(a_));
+}
+
+TEST_F(LineageTest, ASnapshotIsRefusedOnceALaterProcessCouldSendOneRaftMessage) {
+  ASSERT_TRUE(Run(a_));
+  Volume snapshot = a_;
+  ASSERT_TRUE(RunUntilBAdmitsA());
+  EXPECT_FALSE(Run(snapshot));
+}
+
+TEST_F(LineageTest, AFullDiskKeepsNoNodeOutOfRaft) {
+  ASSERT_TRUE(Run(a_));
+  for (Volume* volume : {&a_, &b_}) {
+    volume->full = true;
+    EXPECT_TRUE(RunUntilBAdmitsA()) << volume->name;
+    volume->full = false;
+    EXPECT_TRUE(Run(a_)) << volume->name;
+  }
 }
 
 TEST_F(LineageTest, ADirectoryThatHasLostItsLineageIsAccepted) {
@@ -101,6 +131,7 @@ TEST_F(LineageTest, APeerThatRemembersAProcessOlderThanAllStoredOnesAcceptsTheNo
 }
 
 TEST_F(LineageTest, ARestartWaitsLongerForItsPeersOnASlowNetwork) {
+  b_.generation = 0;  // Raft does not wait for the mark of a first start
   Process peer(b_, "a", 2);
   const Process node(a_, "b", 1);
   Lineage slow(node.swim, {}, /*token=*/3, /*saved=*/"", kStart, /*probe_period=*/absl::Seconds(2));

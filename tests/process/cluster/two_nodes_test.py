@@ -84,15 +84,10 @@ class TwoNodesTest(scale_cluster.ScaleTest):
         n1, n2 = self.n1, self.n2
         n1.stop()
         shutil.copytree(n1.data_dir, n1.data_dir + ".snapshot")
-        seen = os.path.join(n2.data_dir, "LINEAGE")
         self.restart(n1)
         self.write({b"history": b"first"})
         self.await_standbys()
-        # The second node saves every few seconds how far it has seen the first one get.
-        for _ in range(2):
-            saved = os.stat(seen).st_mtime_ns
-            node.wait_until("n2 saves what it has seen", lambda: os.stat(seen).st_mtime_ns != saved)
-        n2.stop()
+        n2.kill()
         n1.stop()
         shutil.rmtree(n1.data_dir)
         os.rename(n1.data_dir + ".snapshot", n1.data_dir)

@@ -2,6 +2,7 @@
 
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 
@@ -82,11 +83,15 @@ class TwoNodesTest(scale_cluster.ScaleTest):
 
     def test_a_rolled_back_first_node_and_its_standby_keep_their_own_writes(self) -> None:
         n1, n2 = self.n1, self.n2
+        self.await_standbys()
         n1.stop()
         shutil.copytree(n1.data_dir, n1.data_dir + ".snapshot")
         self.restart(n1)
-        self.write({b"history": b"first"})
-        self.await_standbys()
+        self.write({b"history": b"first history"})
+        # The standby dies as soon as it has the write, so it has no time to note anything else about this run of n1.
+        logs = pathlib.Path(n2.data_dir, "log")
+        node.wait_until("n2 has the write",
+                        lambda: any(b"first history" in each.read_bytes() for each in logs.glob("*.log")))
         n2.kill()
         n1.stop()
         shutil.rmtree(n1.data_dir)
@@ -101,7 +106,7 @@ class TwoNodesTest(scale_cluster.ScaleTest):
         n2.await_log("n1 at .* is ignored")
         n2.stop()
         self.assertIn("name only the one to continue from", self.recover(n1, n2, code=1))
-        for survivor, value in ((n1, b"second"), (n2, b"first")):
+        for survivor, value in ((n1, b"second"), (n2, b"first history")):
             self.recover(survivor)
             self.start_alone(survivor)
             self.assertEqual(survivor.kv.Get(kv_pb2.GetRequest(key=b"history"), timeout=node.DEADLINE).value, value)

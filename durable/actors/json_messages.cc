@@ -36,23 +36,12 @@ std::string JsonStringOf(const std::string& text) {
   return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
-// An outcome has only one text, and a workflow makes it the error of its run, which callers read. So PublicErrorText
-// must find just the text that the handler chose, which a group of errors or a wrapped error does not begin with.
-std::string TextForRequester(const absl::Status& error) {
-  std::string text = CauseOf(error);
-  const CallError details = ErrorOfCall(error);
-  const std::string& chosen = details.public_message();
-  if (chosen.empty() || chosen.starts_with(kInternalError)) return text;
-  const bool is_separable = PublicErrorText(error.code(), text) == PublicErrorText(error.code(), chosen);
-  return is_separable ? text : absl::StrCat(chosen, kCausedBy, text);
-}
-
 std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out) {
   const std::string start =
       absl::StrCat(R"({"context":)", JsonOrNull(context_json), timed_out ? R"(,"timed_out":true)" : "");
   if (result.ok()) return absl::StrCat(start, R"(,"reply":)", JsonOrNull(result->json()), "}");
   const nlohmann::json error = {{"code", absl::StatusCodeToString(result.status().code())},
-                                {"message", TextForRequester(result.status())}};
+                                {"message", CauseOf(result.status())}};
   return absl::StrCat(start, R"(,"error":)", error.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), "}");
 }
 

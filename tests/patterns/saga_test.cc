@@ -67,14 +67,14 @@ class Participant : public DurableActor<Effects> {
     // The inbox's fourth attempt succeeds, after 2.1 s.
     const absl::Time first_try = stage_.first_tries.try_emplace(context.self(), context.Now()).first->second;
     if (act.slow() && context.Now() < first_try + absl::Seconds(2)) return absl::UnavailableError("not yet");
-    return act.fail() ? absl::FailedPreconditionError("refused") : absl::OkStatus();
+    return act.fail() ? absl::FailedPreconditionError("refused, caused by hunter2") : absl::OkStatus();
   }
   absl::Status Handle(const Undo&, Context& context) {
     Trace("-", context);
     mutable_state().set_undos(state().undos() + 1);
     if (!stage_.refuses_undo.contains(context.self())) return absl::OkStatus();
     ++stage_.refusals;
-    return absl::FailedPreconditionError("cannot undo");
+    return absl::FailedPreconditionError("cannot undo, caused by hunter2");
   }
   Effects Handle(const GetEffects&, Context&) const { return state(); }
 
@@ -250,7 +250,9 @@ TEST(SagaTest, AFailingCompensationSuspendsItUntilItIsResumedOrSkipped) {
   ASSERT_THAT(run.cluster.Ask("job:1", JobOf(3)), Succeeds());
   SagaStatus status = run.Await();
   EXPECT_EQ(std::tuple(status.phase(), status.step()), std::tuple(SagaStatus::SUSPENDED, 2U));
-  EXPECT_THAT(status.compensation_error(), ::testing::HasSubstr("cannot undo"));
+  // The causes of the participants' errors are not for the saga's callers.
+  EXPECT_EQ(status.compensation_error(), "FAILED_PRECONDITION: cannot undo");
+  EXPECT_THAT(status.error(), ::testing::EndsWith("FAILED_PRECONDITION: refused"));
   run.cluster.RestartAll();
   run.cluster.RunFor(absl::Seconds(20));
   EXPECT_EQ(run.stage.refusals, kMaxCompensationAttempts);

@@ -17,18 +17,29 @@ constexpr size_t kMaxDeliveryMessages = 128;
 constexpr size_t kFullDeliveryBytes = 128 << 10;
 constexpr Duration kLongestDeliveryBackoff = absl::Seconds(5);
 
+// An outcome has only one text, and a workflow or a saga makes it its own error, which callers read. So PublicErrorText
+// must find just the text that the handler chose, which a group of errors or a wrapped error does not begin with.
+absl::Status ErrorForRequester(const absl::Status& error) {
+  const std::string text = CauseOf(error);
+  const std::string chosen = ErrorOfCall(error).public_message();
+  const bool is_separable =
+      chosen.empty() || PublicErrorText(error.code(), text) == PublicErrorText(error.code(), chosen);
+  return {error.code(), is_separable ? text : absl::StrCat(chosen, kCausedBy, text)};
+}
+
 actor::v1::Call ResponseTo(const pb::QueuedMessage& request, const CallResult& result, bool timed_out = false) {
+  const absl::Status error = ErrorForRequester(result.status());
   actor::v1::Call call;
   if (!request.reply_method().empty()) {
     call.set_message(request.reply_method());
-    call.set_json(OutcomeAsJson(request.context_json(), result, timed_out));
+    call.set_json(OutcomeAsJson(request.context_json(), result.ok() ? result : CallResult(error), timed_out));
     return call;
   }
   actor::v1::Response response;
   response.set_tag(request.tag());
   response.set_timed_out(timed_out);
   response.set_code(result.status().raw_code());
-  response.set_error(CauseOf(result.status()));
+  response.set_error(std::string(error.message()));
   if (result.ok()) *response.mutable_reply() = *result;
   call.set_message(response.GetTypeName());
   call.set_protobuf(response.SerializeAsString());
@@ -72,10 +83,10 @@ absl::Status Outbox::CheckCongestion() const {
 
 absl::Status Outbox::CheckSpace() const {
   if (!queue_.full()) return absl::OkStatus();
-  const std::string& cause = queue_.status().error();
+  // Any caller gets this text, so it must not quote the outbox's stored error, which needs the permission inspect.
   return Undelivered(CallError::MAILBOX_FULL,
                      absl::StrCat("the outbox of ", record_.name(), " is full, with ", queue_.items().size(),
-                                  " messages: retry later", cause.empty() ? "" : " (" + cause + ")"));
+                                  " messages: retry later; `troupe actor describe` shows why"));
 }
 
 void Outbox::Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliveries) {

@@ -1,12 +1,15 @@
 #include "durable/actors/patterns/saga.h"
 
+#include <glog/logging.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/util/message_differencer.h>
 
 #include <memory>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
 #include "durable/actors/wire_messages.h"
 
 namespace troupe {
@@ -155,7 +158,13 @@ absl::StatusOr<SagaStatus> SagaBase::Handle(const ResumeSaga& resume, Context& c
 absl::Status SagaBase::Handle(const actor::v1::Response& response, Context& context) {
   if (response.tag() != state().tag()) return absl::OkStatus();  // its step has timed out
   if (response.code() != 0) {
-    return OnFailure(absl::Status(static_cast<absl::StatusCode>(response.code()), response.error()), context);
+    // Every caller can read the saga's status, so it keeps only what a caller of the participant would get.
+    const auto code = static_cast<absl::StatusCode>(response.code());
+    const std::string public_text = PublicErrorText(code, response.error());
+    LOG_IF(WARNING, public_text != response.error())
+        << "saga " << context.self() << ": " << state().status().participant()
+        << " has failed: " << absl::CEscape(response.error());
+    return OnFailure(absl::Status(code, public_text), context);
   }
   if (state().status().phase() == SagaStatus::RUNNING) return DoNextStep(context);
   return UndoFrom(state().status().step() - 1, context);

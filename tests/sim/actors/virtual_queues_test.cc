@@ -161,6 +161,7 @@ TEST_F(QueueTest, FullQueuesPushBackAndThenDrainInOrder) {
   const std::string state = Stored("probe:a");
   EXPECT_EQ(Act("probe:a", act), "OVERLOADED MAYBE_DELIVERED");
   EXPECT_TRUE(LastErrorSays("the outbox of probe:a is full")) << last_error_;
+  EXPECT_FALSE(LastErrorSays("cannot deliver to")) << last_error_;
   EXPECT_EQ(Read("probe:a"), state);
   EXPECT_EQ(Tell(ActCall("probe:b", "append: 'rejected'")), "MAILBOX_FULL NOT_DELIVERED");
   EXPECT_EQ(Head("probe:a").outbox().size(), kSmallLimit);

@@ -121,7 +121,8 @@ func failureOf(err error) *failure {
 	case err == error(coded):
 		return failuref(coded.Code, "%s", coded.Message)
 	}
-	return failuref(coded.Code, "%v", err)
+	// The node gives a caller without the inspect permission only the text before these words.
+	return failuref(coded.Code, "%s, caused by %v", coded.Message, err)
 }
 
 // err gives the error as the outcome of a request has it: a *troupe.Error that matches troupe.ErrApplication.

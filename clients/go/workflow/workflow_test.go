@@ -264,3 +264,13 @@ func TestAnotherActorIsNoRun(t *testing.T) {
 	_, err := order.Run(f.Client(), "1").Result(t.Context())
 	f.expectError(err, codes.FailedPrecondition, "not the run of a workflow")
 }
+
+func TestOnlyTheChosenTextOfAWrappedErrorPrecedesItsCause(t *testing.T) {
+	coded, private := troupe.Errorf(codes.NotFound, "gone"), errors.New("hunter2")
+	for _, err := range []error{errors.Join(private, coded), fmt.Errorf("%w: %w", coded, private)} {
+		f := started(t, func(*workflow.Flow, string) (string, error) { return "", err })
+		var stored *troupe.Error
+		f.equal(errors.As(f.status().Err, &stored), true)
+		f.equal(stored.Message, "gone, caused by "+err.Error())
+	}
+}

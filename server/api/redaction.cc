@@ -10,6 +10,10 @@
 namespace troupe {
 namespace {
 
+// With these reserved types, a grant of inspect for a pool or a topic covers no actor type of the same name.
+constexpr char kInspectedPoolPrefix[] = "troupe.pool:";
+constexpr char kInspectedTopicPrefix[] = "troupe.topic:";
+
 std::string PublicTextOfCall(const absl::Status& error, const CallError& details) {
   if (details.has_public_message()) return details.public_message();
   const absl::string_view text = CauseWithoutDelivery(error);
@@ -49,7 +53,9 @@ absl::Status RedactCallError(const Permissions& caller, const std::string& actor
 absl::Status RedactPublishError(const Permissions& caller, const std::string& topic, const absl::Status& error) {
   const std::optional<CallError> details = CallErrorOf(error);
   const size_t rejection = error.message().find(kSubscriberRejected);
-  if (!details.has_value() || rejection == absl::string_view::npos || caller.CanInspectPoolOrTopic(topic)) return error;
+  if (!details.has_value() || rejection == absl::string_view::npos ||
+      caller.CanInspectPoolOrTopic(kInspectedTopicPrefix + topic))
+    return error;
   const std::string text =
       absl::StrCat(error.message().substr(0, rejection), kSubscriberRejected, "; ", kRedactedError);
   return WithCallError(absl::Status(error.code(), text), *details);
@@ -102,7 +108,7 @@ void Redact(const Permissions& caller, tracing::v1::GetTraceResponse& trace) {
 }
 
 void Redact(const Permissions& caller, const std::string& pool, messaging::v1::SubmitResponse& response) {
-  const bool inspects = caller.CanInspectPoolOrTopic(pool);
+  const bool inspects = caller.CanInspectPoolOrTopic(kInspectedPoolPrefix + pool);
   for (messaging::v1::TaskResult& result : *response.mutable_results()) {
     if (result.code() == 0) continue;
     // An empty public_error stands for an uncaught error, whatever the code is.

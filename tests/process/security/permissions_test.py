@@ -74,7 +74,7 @@ class InspectTest(PermissionsCase):
 
     def inspector(self) -> str:
         return self.user("inspector", "--call=login:", "--pool=jobs", "--publish=news",
-                         "--inspect=login:", "--inspect=jobs", "--inspect=news")
+                         "--inspect=login:", "--inspect=troupe.pool:jobs", "--inspect=troupe.topic:news")
 
     def during(self, call: Callable[[], T], **result: Any) -> T:
         """Makes the call, and answers the worker's next invocation with these fields of its result."""
@@ -170,7 +170,8 @@ class InspectTest(PermissionsCase):
     def test_the_errors_of_tasks_and_subscribers_need_it_too(self) -> None:
         worker = OpenStream(self, self.root.workers.Work, working("jobs"))
         subscriber = OpenStream(self, self.root.pubsub.Subscribe, subscribing("news"))
-        for token, sees in ((self.caller, False), (self.inspector(), True)):
+        of_types = self.user("of-types", "--pool=jobs", "--publish=news", "--inspect=jobs", "--inspect=news")
+        for token, sees in ((self.caller, False), (of_types, False), (self.inspector(), True)):
             user = self.services(token)
             for fields, public in (({"public_error": "closed"}, "closed"), ({}, "internal error")):
                 submit = user.workers.Submit.future(worker_pools_pb2.SubmitRequest(pool="jobs", tasks=[{}]))
@@ -183,6 +184,21 @@ class InspectTest(PermissionsCase):
             subscriber.requests.put(pubsub_pb2.SubscribeRequest(acks=[ack]))
             self.assertIn("a subscriber rejected it", publish.details())
             self.assertEqual(SECRET in publish.details(), sees)
+
+    def test_the_grant_for_a_pool_or_a_topic_reads_no_state(self) -> None:
+        self.during(lambda: self.root.actors.Ask(RUN), turns=[{"state_json": json.dumps(SECRET)}])
+        token = self.user("of-pools", "--inspect=troupe.pool:login", "--inspect=troupe.topic:login")
+        for actor in ("login:a", "troupe.topic:login"):
+            self.cli(token, "actor", "describe", actor, code=REFUSED)
+
+    def test_a_requester_can_separate_the_public_text_of_an_uncaught_error_with_any_code(self) -> None:
+        request = {"actor": "login:b", "method": "run", "reply_method": "done"}
+        self.during(lambda: self.root.actors.Ask(RUN), turns=[{"sends": [request]}])
+        failure = {"code": FAILED_PRECONDITION, "error": SECRET, "public_error": "", "no_retry": True}
+        self.during(lambda: None, turns=[failure])
+        (outcome,) = self.worker.next("invocations")[0].turns
+        public = "internal error in message " + self.invocation.turns[0].message_id
+        self.assertEqual(json.loads(outcome.json)["error"]["message"], f"{public}, caused by {SECRET}")
 
 
 class UpgradeTest(PermissionsCase):

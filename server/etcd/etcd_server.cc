@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <optional>
 #include <set>
 #include <utility>
@@ -40,6 +41,19 @@ absl::Status TranslateServerError(const absl::Status& error) {
   if (absl::IsResourceExhausted(error) && RetryHintOf(error).has_value()) return kTooManyRequests();
   // The stop has interrupted the call. After CANCELLED, a client would not resume its watches.
   return absl::IsCancelled(error) ? kTimedOut() : error;
+}
+
+// As in etcd, the name in a certificate is no login over JSON. A proxy that holds a certificate would lend its rights
+// to every request that it passes on. So a request must also be admitted without that name.
+absl::Status AdmitJsonWithoutName(const EtcdGuard& guard, const std::string& path, const RemotePeer& peer,
+                                  const std::string& authorization) {
+  RemotePeer nameless = peer;
+  if (nameless.certificate.has_value()) nameless.certificate->common_name.clear();
+  absl::Status status = guard.Admit(path, nameless, authorization);
+  if (absl::IsPermissionDenied(status) && authorization.empty()) {
+    return absl::InvalidArgumentError("a certificate is no login over JSON; log in with a password, or use gRPC");
+  }
+  return status.ok() ? guard.Admit(path, peer, authorization) : status;
 }
 
 }  // namespace
@@ -125,6 +139,8 @@ absl::Status EtcdServer::Impl::Serve(const ApiBackend& api, const std::string& a
   // Go's client 3.4 sends a URL, and 3.5.0 sends "#initially=[host:port]".
   rpc_->AcceptAnyAuthority();
   probes_ = std::make_shared<EtcdProbes>(api.node, *guard_);
+  // The gRPC server has its own copy, so this changes only the gateway.
+  if (options_.trust.client_cert_auth) methods_.admit = std::bind_front(AdmitJsonWithoutName, std::cref(*guard_));
   gateway_.emplace(methods_, *probes_, stats_, options_.http_buffer_bytes);
   Tick(api);
   serving_ = true;

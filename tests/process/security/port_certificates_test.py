@@ -146,6 +146,21 @@ class ClientCaTest(PortCase):
         self.assert_certificate_required(etcd_users.token_of(host, "root"))
         self.assert_cannot_join("it does not use TLS")
 
+    def test_a_certificate_is_no_login_over_json(self) -> None:
+        self.start_n1(*self.install_port("etcd", ca=self.old_ca), "--etcd-client-cert-auth")
+        certificate = self.old_ca.issue("root")
+        address, context = self.n1.etcd_address, self.context(self.issuer, certificate)
+        put = ("/v3/kv/put", "POST", json.dumps({"key": "YQ=="}))
+        self.assertEqual(self.https(address, context, *put)[0], 200)
+        root = self.etcd(certificate)
+        etcd_users.enable_auth(root)
+        root.Put(key=b"a")
+        code, _, body = self.https(address, context, *put)
+        self.assertEqual(code, 400)
+        self.assertIn(b"no login over JSON", body)
+        token = etcd_users.token_of(root, "root")
+        self.assertEqual(self.https(address, context, *put, Authorization=token)[0], 200)
+
     def test_by_default_a_certificates_name_is_no_login(self) -> None:
         self.start_n1(*self.install_port("etcd", ca=self.old_ca))
         certificate = self.old_ca.issue("root")

@@ -214,8 +214,10 @@ void AuthService::ListRoles(const auth::v1::ListRolesRequest&, Duration timeout,
 }
 
 void AuthService::UpdateRole(const auth::v1::UpdateRoleRequest& request, Duration timeout, Done<auth::v1::Role> done) {
-  const absl::Status storable = auth::CheckGrantsAtVersion(request.grant(), cache_.ClusterVersion());
-  if (!storable.ok()) return done(storable);
+  // While the version is unknown, only the grants that every version can store are accepted.
+  const absl::StatusOr<uint32_t> version = cache_.ClusterVersion();
+  const absl::Status storable = auth::CheckGrantsAtVersion(request.grant(), version.value_or(0));
+  if (!storable.ok()) return done(version.ok() ? storable : version.status());
   // No user has a new role yet.
   const bool grants = !request.create() && request.grant().ByteSizeLong() > 0;
   Submit<auth::v1::Role>([request](AuthRows& rows) { return auth::UpdateRole(rows, request); },
@@ -277,7 +279,8 @@ void AuthService::RevokeToken(const auth::v1::RevokeTokenRequest& request, Durat
   const std::string new_id(TokenIdOf(FormatToken(*random)).value());
   Submit<Response>(
       [this, request, new_id](AuthRows& rows) {
-        return auth::RevokeAnyToken(rows, request.id(), new_id, cache_.ClusterVersion());
+        const absl::StatusOr<uint32_t> version = cache_.ClusterVersion();
+        return version.ok() ? auth::RevokeAnyToken(rows, request.id(), new_id, *version) : version.status();
       },
       EmptyResponse<Response>,
       /*grants=*/false, timeout, std::move(done));

@@ -20,6 +20,8 @@ constexpr Duration kFirstPollInterval = absl::Milliseconds(100);
 // A later answer would hardly extend the policy's life.
 constexpr Duration kPolicyReadTimeout = absl::Seconds(3);
 constexpr Duration kReportStaleAfter = absl::Seconds(10);
+// A node without a cluster map assumes this version, at which roles grant the least.
+constexpr uint32_t kVersionOfLeastRights = kNewestClusterVersion;
 
 constexpr char kStaleSubject[] = "access policy";
 constexpr char kUnreadableSubject[] = "access policy rows";
@@ -75,9 +77,10 @@ void PolicyCache::Start() {
   if (enabled()) Tick();
 }
 
-uint32_t PolicyCache::ClusterVersion() const {
+absl::StatusOr<uint32_t> PolicyCache::ClusterVersion() const {
   const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
-  return map->nodes.empty() ? kNewestClusterVersion : map->version;
+  if (map->nodes.empty()) return absl::UnavailableError("this node has no cluster map yet; retry in a moment");
+  return map->version;
 }
 
 absl::StatusOr<std::shared_ptr<const AuthPolicy>> PolicyCache::Current() const {
@@ -132,7 +135,7 @@ void PolicyCache::Poll() {
   lock.Unlock();
   rows_.Read(SystemKind::kAuth, kAuthRevisionKey, kPolicyReadTimeout)
       .Then([this, sent](const absl::StatusOr<std::optional<Record>>& revision) {
-        const uint32_t version = ClusterVersion();
+        const uint32_t version = ClusterVersion().value_or(kVersionOfLeastRights);
         bool changed = false;
         {
           const MutexLock answer_lock(mutex_);
@@ -174,7 +177,7 @@ void PolicyCache::Install(const std::vector<KeyRecord>& stored, Sent sent) {
   const AuthRows rows = AuthRows::Decode(stored);
   ReportUnreadable(rows, health_);
   ReportPolicySize(stored, health_);
-  const uint32_t version = ClusterVersion();
+  const uint32_t version = ClusterVersion().value_or(kVersionOfLeastRights);
   // After the swap this holds the old policy, which is then freed outside the lock.
   std::shared_ptr<const AuthPolicy> policy = std::make_shared<const AuthPolicy>(rows.ToPolicy(version));
   const MutexLock lock(mutex_);

@@ -36,8 +36,8 @@ class PolicyCache final : public PolicySource {
 
   void Start();
   bool enabled() const { return use_.any(); }
-  // As far as this node knows. Without a map it assumes the newest version, at which roles grant the least.
-  uint32_t ClusterVersion() const;
+  // As far as this node knows. UNAVAILABLE while it has no cluster map.
+  absl::StatusOr<uint32_t> ClusterVersion() const;
 
   absl::StatusOr<std::shared_ptr<const AuthPolicy>> Current() const override;
   std::shared_ptr<const AuthPolicy> Latest() const override;

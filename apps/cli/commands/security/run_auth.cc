@@ -1,5 +1,6 @@
 // auth: manages users, roles and tokens.
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -105,6 +106,34 @@ void NoteUnlimitedKeyspaces(CommandCall call, const auth::v1::User& user) {
   for (const auth::v1::Role& role : roles->roles()) NoteUnlimitedKeyspace(call, user, role);
 }
 
+// The first flag that a node of release 0.7 would misread, or nothing. Such a node takes every grant as a literal
+// prefix, and ignores --inspect. It refuses to revoke what the role lacks, so the other revocations are safe.
+std::optional<std::string> FlagNeedingExactGrants(const Invocation& invocation, bool revokes) {
+  for (const char* flag : kGrantFlags) {
+    for (const std::string& grant : invocation.ValuesOf(flag)) {
+      if (std::string_view(flag) == "--inspect" || (!revokes && (IsGrantOfName(grant) || grant.ends_with('*'))))
+        return absl::StrCat(flag, "=", Escaped(grant));
+    }
+  }
+  return std::nullopt;
+}
+
+// Any node of the cluster may get the request, after a failover or through a load balancer.
+absl::Status CheckNodesUnderstand(CommandCall call, const std::string& flag) {
+  const auto upgrade = call.placement.GetUpgrade(call.invocation.settings.timeout);
+  // Such a user may not change roles either, and that refusal names the permission that it lacks.
+  if (absl::IsPermissionDenied(upgrade.status())) return absl::OkStatus();
+  if (!upgrade.ok()) return upgrade.status();
+  const auto is_old = [](const cluster::v1::Upgrade::Node& node) {
+    return node.supported_version() != 0 && node.supported_version() < kExactGrantsVersion;
+  };
+  if (upgrade->newest_version() >= kExactGrantsVersion && std::ranges::none_of(upgrade->nodes(), is_old))
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("a node of release 0.7 would misread ", flag,
+                   "; upgrade every node first, or grant a prefix that ends in a separator, or use the CLI of 0.7"));
+}
+
 ExitCode AuthUpdateRole(CommandCall call) {
   auth::v1::UpdateRoleRequest request;
   request.set_name(AuthName(call.invocation));
@@ -123,6 +152,10 @@ ExitCode AuthUpdateRole(CommandCall call) {
   for (const std::string& prefix : call.invocation.ValuesOf("--manage")) permissions.add_manage(prefix);
   permissions.set_monitor(call.invocation.Has("--monitor"));
   permissions.set_admin(call.invocation.Has("--admin"));
+  if (const std::optional<std::string> flag = FlagNeedingExactGrants(call.invocation, request.has_revoke())) {
+    const absl::Status understood = CheckNodesUnderstand(call, *flag);
+    if (!understood.ok()) return call.print.Failed(understood, Effect::kReads);
+  }
   return ChangeAuth(call, "role", [&] {
     const auto role = call.auth->UpdateRole(request, call.invocation.settings.timeout);
     if (role.ok()) PrintChangedRole(call.print, *role);

@@ -192,7 +192,7 @@ class InspectTest(PermissionsCase):
             self.cli(token, "actor", "describe", actor, code=REFUSED)
 
     def test_a_requester_can_separate_the_public_text_of_an_uncaught_error_with_any_code(self) -> None:
-        request = {"actor": "login:b", "method": "run", "reply_method": "done"}
+        request = {"actor": "login:b", "method": "run", "reply_method": "run"}
         self.during(lambda: self.root.actors.Ask(RUN), turns=[{"sends": [request]}])
         failure = {"code": FAILED_PRECONDITION, "error": SECRET, "public_error": "", "no_retry": True}
         self.during(lambda: None, turns=[failure])

@@ -56,17 +56,14 @@ Problem LagWarningOf(const ConsumerLag& consumer) {
         .summary = absl::StrCat(subject, " has lost ", Counted(consumer.lost, "message", "messages"), " to retention"),
         .remedy = "start the consumer, or move it on with `troupe topic seek TOPIC CONSUMER POSITION`" + if_unused};
   }
-  if (consumer.near == ConsumerLag::Limit::kDefault) {
-    return {.summary = absl::StrCat(subject, " has ", Counted(consumer.lag, "unread message", "unread messages"),
-                                    ", and the topic refuses appends beyond ", Grouped(kDefaultRetainedMessages)),
-            .remedy =
-                "start or speed up the consumer, or set a higher limit with `troupe topic update TOPIC "
-                "--max-messages=LIMIT`" +
-                if_unused};
-  }
   const char* const flag = RetentionFlagOf(consumer.near);
-  return {.summary = absl::StrCat(subject, " is about to lose messages: its backlog has reached ",
-                                  kRetentionWarningPercent, "% of ", flag),
+  const std::string danger =
+      consumer.near == ConsumerLag::Limit::kDefault
+          ? absl::StrCat(" has ", Counted(consumer.lag, "unread message", "unread messages"),
+                         ", and the topic refuses appends beyond ", Grouped(kDefaultRetainedMessages))
+          : absl::StrCat(" is about to lose messages: its backlog has reached ", kRetentionWarningPercent, "% of ",
+                         flag);
+  return {.summary = subject + danger,
           .remedy = absl::StrCat("start or speed up the consumer, or raise the limit with `troupe topic update TOPIC ",
                                  flag, "=LIMIT`", if_unused)};
 }

@@ -93,7 +93,7 @@ def released_programs(job: Job) -> str | None:
 
 
 def gcc_build(job: Job) -> None:
-    """Compiles all of this commit that the steps before the sanitizers run. Of the C++ tests, these are only the simulations."""
+    """Compiles the programs and tests that the steps before the sanitizers run: simulations and process tests."""
     if build(job, "opt", "//apps:programs") and SIMULATIONS.build(job) and GATE_PROCESS_TESTS.build(job):
         job.passed += 1
 

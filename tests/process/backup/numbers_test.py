@@ -1,5 +1,6 @@
 """No number that a client may hold is assigned again after a restore or a recovery, nor after a second one."""
 
+import itertools
 import json
 import shutil
 import subprocess
@@ -70,7 +71,7 @@ class NumbersTest(KeyspaceCase):
         }
 
     def assert_rising(self, *taken: dict[str, int]) -> None:
-        for earlier, later in zip(taken, taken[1:]):
+        for earlier, later in itertools.pairwise(taken):
             self.assertEqual({name: (earlier[name], later[name]) for name in later if later[name] <= earlier[name]}, {})
 
     def test_each_restore_of_one_backup_continues_above_the_one_before(self) -> None:

@@ -10,7 +10,7 @@
 namespace troupe {
 namespace {
 
-// With these reserved types, a grant of inspect for a pool or a topic covers no actor type of the same name.
+// With these prefixes, a grant of inspect for a pool or a topic covers no actor type of the same name.
 constexpr char kInspectedPoolPrefix[] = "troupe.pool:";
 constexpr char kInspectedTopicPrefix[] = "troupe.topic:";
 

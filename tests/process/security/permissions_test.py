@@ -14,6 +14,7 @@ from https_client import HttpsCase
 from stock_client import OpenStream, Services, hosting, subscribing, working
 from troupe.actor.v1 import actor_pb2, host_pb2, virtual_pb2
 from troupe.auth.v1 import auth_pb2, auth_pb2_grpc
+from troupe.cluster.v1 import placement_pb2, placement_pb2_grpc
 from troupe.messaging.v1 import pubsub_pb2, worker_pools_pb2
 
 Code = grpc.StatusCode
@@ -201,7 +202,43 @@ class InspectTest(PermissionsCase):
         self.assertEqual(json.loads(outcome.json)["error"]["message"], f"{public}, caused by {SECRET}")
 
 
+class OldNode(placement_pb2_grpc.PlacementServiceServicer, auth_pb2_grpc.AuthServiceServicer):
+    """Stands for a node of release 0.7, and records the changes of roles."""
+
+    def __init__(self) -> None:
+        self.upgrade = placement_pb2.Upgrade(cluster_version=15, newest_version=15)
+        self.updates: list[Any] = []
+
+    def GetUpgrade(self, request: Any, context: Any) -> Any:
+        return self.upgrade
+
+    def WhoAmI(self, request: Any, context: Any) -> Any:
+        return auth_pb2.WhoAmIResponse()
+
+    def UpdateRole(self, request: Any, context: Any) -> Any:
+        self.updates.append(request)
+        return auth_pb2.Role(name=request.name)
+
+
 class UpgradeTest(PermissionsCase):
+    def test_the_cli_sends_nothing_that_an_old_node_would_misread(self) -> None:
+        old, server = OldNode(), grpc.server(concurrent.futures.ThreadPoolExecutor(2))
+        placement_pb2_grpc.add_PlacementServiceServicer_to_server(old, server)
+        auth_pb2_grpc.add_AuthServiceServicer_to_server(old, server)
+        role = [f"--endpoint=127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}", "auth", "role"]
+        server.start()
+        self.addCleanup(server.stop, None)
+        mixed = placement_pb2.Upgrade(cluster_version=15, newest_version=16, nodes=[{"supported_version": 15}])
+        for upgrade in (old.upgrade, mixed):
+            old.upgrade = upgrade
+            for action, flag in (("add", "--call=account:42"), ("grant", "--read=app*"), ("grant", "--write=*"),
+                                 ("grant", "--inspect=account:"), ("revoke", "--inspect=account:")):
+                self.assertIn("would misread " + flag, self.run_cli(*role, action, "app", flag, code=REFUSED).stderr)
+        self.assertEqual(old.updates, [])
+        self.run_cli(*role, "add", "app", "--read=app/", "--call=account:")
+        self.run_cli(*role, "revoke", "app", "--call=account:42")
+        self.assertEqual(len(old.updates), 2)
+
     def test_call_includes_inspect_until_the_upgrade_is_finalized(self) -> None:
         with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/release-0.7.tar.gz")) as files:
             files.extractall(os.path.join(self.directory, "stored"))

@@ -9,7 +9,6 @@ import claims
 import etcd_api
 import node
 import stored_data
-import tls_cluster
 from bank_workloads import Bank
 from coordination_client import FailoverClient
 from coordination_workloads import Workload, WorkloadTest
@@ -98,18 +97,6 @@ class MixedClusterTest(WorkloadTest):
         self.troupe("verify", "--full")
         sdk_load.close()
         bank.close()
-
-
-class OldNodeGrantsTest(tls_cluster.TlsTest):
-    def test_the_cli_refuses_what_the_previous_release_would_misread(self) -> None:
-        old = self.start_tls_node(program=OLD)
-        role = ["--endpoint=" + old.address, *self.tls_flags("admin"), "auth", "role"]
-        self.run_cli(*role, "add", "app", "--read=app/", "--call=account:")
-        before = self.run_cli(*role, "list").stdout
-        for action, flag in (("grant", "--call=account:42"), ("grant", "--read=app*"), ("grant", "--write=*"),
-                             ("grant", "--inspect=account:"), ("revoke", "--inspect=account:")):
-            self.assertIn("would misread " + flag, self.run_cli(*role, action, "app", flag, code=5).stderr)
-        self.assertEqual(self.run_cli(*role, "list").stdout, before)
 
 
 class OldClusterTest(LargeClusterTest):

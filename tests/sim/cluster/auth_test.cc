@@ -107,6 +107,20 @@ TEST_F(AuthTest, AGrantIsInForceEverywhereAndARevocationLocallyWhenTheCallReturn
   EXPECT_EQ(Policy("n2").value(), policy);
 }
 
+TEST_F(AuthTest, ANodeWithoutAClusterMapTakesNoExactGrant) {
+  cluster_.tls = true;
+  cluster_.Start("n1");
+  v1::UpdateRoleRequest request;
+  request.set_name("app");
+  request.set_create(true);
+  request.mutable_grant()->add_call("account:42");
+  const absl::Status refused = Await(Send("n1", &AuthService::UpdateRole, request)).status();
+  EXPECT_EQ(refused.code(), Code::kUnavailable);
+  EXPECT_THAT(std::string(refused.message()), HasSubstr("no cluster map"));
+  RunFor(absl::Seconds(5));
+  EXPECT_EQ(Await(Send("n1", &AuthService::UpdateRole, request)).status(), absl::OkStatus());
+}
+
 TEST_F(AuthTest, ARevocationReachesAnIsolatedNodeWithinFiveSeconds) {
   Start();
   ASSERT_TRUE(Await(AddUser("n1", "alice")).ok());

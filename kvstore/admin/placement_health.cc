@@ -63,8 +63,9 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
     if (!replica.voter) continue;
     const bool keeps_up = dividing || (mid_move && replica.entries_behind <= kLagDuringChange);
     ++counts.voters;
-    // A leader calls a replica ready for a while after its node has stopped.
-    const bool in_sync = (replica.ready || keeps_up) && conditions.IsUp(replica.node);
+    // A leader calls a replica ready for a while after its node has stopped. Only the nodes of a map have a liveness.
+    const bool is_up = snapshot.map.nodes.empty() || conditions.IsUp(replica.node);
+    const bool in_sync = (replica.ready || keeps_up) && is_up;
     counts.in_sync += in_sync;
     counts.unwritable += in_sync && snapshot.unwritable.contains(replica.node);
   }

@@ -62,7 +62,10 @@ TEST(TlsFindingsTest, PlaintextWarnsBeyondLoopbackAndTransitionalModeEverywhere)
   for (const char* listen : {"0.0.0.0:1", "[::]:1", "10.0.0.1:1", "db1:1"}) {
     EXPECT_THAT(warning({.listen = listen}), StartsWith("TLS is off"));
     EXPECT_EQ(warning({.listen = listen, .tls_cert = "c"}), "");
-    EXPECT_THAT(warning({.listen = "127.0.0.1:1", .etcd_listen = listen}), HasSubstr("the etcd port"));
+    NodeConfig etcd{.listen = "127.0.0.1:1", .etcd_listen = listen};
+    EXPECT_THAT(warning(etcd), HasSubstr("only callers on loopback"));
+    etcd.tls_mode = "off";
+    EXPECT_THAT(warning(etcd), HasSubstr("the etcd port can read and change"));
   }
   EXPECT_EQ(warning({.listen = "127.0.0.1:1", .etcd_listen = "127.0.0.1:2"}), "");
   EXPECT_THAT(warning({.tls_cert = "c", .tls_mode = "transitional"}), StartsWith("TLS is transitional"));

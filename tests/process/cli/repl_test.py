@@ -430,17 +430,16 @@ class HistoryTest(ReplTest):
         self.assertEqual(self.remembered(), [str(i) for i in range(200, 1200)])
 
     def test_a_device_in_place_of_the_history_keeps_its_mode(self) -> None:
-        # A terminal of our own stands in for /dev/null. With Ctrl-D, it too reads as empty.
-        ours, device = os.openpty()
-        self.addCleanup(os.close, ours)
-        self.addCleanup(os.close, device)
-        os.write(ours, b"\x04")
-        os.fchmod(device, 0o620)
+        # A named pipe stands in for /dev/null, since making a device needs root.
+        pipe = os.path.join(self.directory, "pipe")
+        os.mkfifo(pipe)
+        os.chmod(pipe, 0o620)
+        self.addCleanup(os.close, os.open(pipe, os.O_RDWR))
         os.makedirs(os.path.dirname(self.history))
-        os.symlink(os.ttyname(device), self.history)
+        os.symlink(pipe, self.history)
         self.start_repl()
         self.enter("set a 1", "OK")
-        self.assertEqual(stat.S_IMODE(os.fstat(device).st_mode), 0o620)
+        self.assertEqual(stat.S_IMODE(os.stat(pipe).st_mode), 0o620)
 
     def test_a_variable_turns_the_history_off(self) -> None:
         self.start_repl(wrapper=["env", "TROUPE_NO_HISTORY=1"])

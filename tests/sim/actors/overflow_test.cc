@@ -134,7 +134,8 @@ TEST_F(OverflowTest, ARunawaySenderIsStoppedAndItsTargetCanBeDeleted) {
   EXPECT_LT(Head("probe:b").inbox().size(), kOverflowMessagesFactor * kLimit + kMaxTurnRows);
   EXPECT_EQ(std::ranges::count(Warnings(), R"(the inbox of "probe:b" is flooded)"), 1);
   EXPECT_TRUE(Head("probe:a").inbox().blocked());
-  EXPECT_NE(Head("probe:a").inbox().error().find("the inbox of probe:b is flooded"), std::string::npos);
+  EXPECT_NE(Head("probe:a").inbox().error().find("the outbox of probe:a is full"), std::string::npos);
+  EXPECT_NE(Head("probe:a").outbox().error().find("the inbox of probe:b is flooded"), std::string::npos);
   actor::v1::DescribeActorRequest describe;
   describe.set_actor("probe:a");
   const actor::v1::QueueInfo outbox = Inspect(&ActorInspector::DescribeActor, describe).value().outbox();

@@ -15,6 +15,7 @@
 #include "kvstore/service/kv_wire.h"
 #include "kvstore/service/request_identity.h"
 #include "kvstore/service/scan_table.h"
+#include "kvstore/service/snapshot_keeper.h"
 
 namespace troupe {
 namespace {
@@ -157,18 +158,35 @@ class Scanning : public std::enable_shared_from_this<Scanning> {
         deadline_(deadline),
         message_timeout_(message_timeout),
         header_(std::move(header)),
-        caller_(std::move(caller)) {}
+        caller_(std::move(caller)),
+        waits_for_place_until_(std::min(deadline, executor.Now() + message_timeout * 3 / 4)) {}
 
-  void Begin(PageRequest request, const absl::StatusOr<ClusterSnapshot>& snapshot) {
+  // The snapshot is null for a plain scan.
+  void Begin(PageRequest request, const absl::StatusOr<SharedSnapshot>& snapshot) {
     if (!snapshot.ok()) return caller_.end(AsReadError(snapshot.status()));
+    snapshot_ = *snapshot;
+    Open(std::move(request));
+  }
+
+ private:
+  static constexpr Duration kFullTablePause = absl::Milliseconds(20);
+
+  void Open(PageRequest request) {
     const std::shared_ptr<ScanTable::EndScan> reader(shared_from_this(), &caller_.end);
-    const absl::StatusOr<uint64_t> id = table_.Open(std::move(request), *snapshot, reader);
-    if (!id.ok()) return caller_.end(id.status());
+    const absl::StatusOr<uint64_t> id =
+        table_.Open(request, snapshot_ != nullptr ? *snapshot_ : ClusterSnapshot(), reader);
+    // The scans that share a snapshot all begin at once, and may be more than the table holds. If they were refused,
+    // their retries would wait for the next snapshot, and collide again.
+    const Instant retry = executor_.Now() + kFullTablePause;
+    if (snapshot_ != nullptr && absl::IsResourceExhausted(id.status()) && retry < waits_for_place_until_) {
+      (void)executor_.RunAt(retry, [self = shared_from_this(), request = std::move(request)] { self->Open(request); });
+      return;
+    }
+    if (!id.ok()) return End(id.status());
     id_ = *id;
     Next(/*more=*/true);
   }
 
- private:
   void Next(bool more) {
     const std::shared_ptr<KeyListing> listing = table_.Resume(id_);
     if (listing == nullptr) return;
@@ -195,6 +213,7 @@ class Scanning : public std::enable_shared_from_this<Scanning> {
 
   void End(const absl::Status& status) {
     table_.Close(id_);
+    snapshot_ = nullptr;
     caller_.end(status);
   }
 
@@ -204,7 +223,9 @@ class Scanning : public std::enable_shared_from_this<Scanning> {
   const Duration message_timeout_;
   const kv::v1::ScanResponse header_;
   ScanCaller caller_;
-  uint64_t id_ = 0;
+  const Instant waits_for_place_until_;
+  SharedSnapshot snapshot_;
+  uint64_t id_ = 0;  // 0 until the scan has a place in the table
 };
 
 }  // namespace
@@ -284,11 +305,12 @@ void KvService::Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanC
   const Duration message_timeout = TimeoutOf(request.message_timeout_ms());
   const auto scanning = std::make_shared<Scanning>(router_.executor(), scans_, router_.executor().Now() + timeout,
                                                    message_timeout, std::move(header), std::move(caller));
-  auto begin = [scanning, page = std::move(page)](const absl::StatusOr<ClusterSnapshot>& snapshot) mutable {
+  auto begin = [scanning, page = std::move(page)](const absl::StatusOr<SharedSnapshot>& snapshot) mutable {
     scanning->Begin(std::move(page), snapshot);
   };
-  if (!request.snapshot()) return begin(ClusterSnapshot());
-  txn_writer_.cross_shard().OpenSnapshot(std::min(timeout, message_timeout)).Then(std::move(begin));
+  if (!request.snapshot()) return begin(SharedSnapshot());
+  auto& snapshots = dynamic_cast<SnapshotSharing&>(txn_writer_.cross_shard());
+  snapshots.ShareSnapshot(std::min(timeout, message_timeout)).Then(std::move(begin));
 }
 
 void KvService::GetLimits(const kv::v1::GetLimitsRequest&, Duration, Done<kv::v1::GetLimitsResponse> done) {

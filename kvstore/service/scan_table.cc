@@ -39,10 +39,7 @@ absl::StatusOr<uint64_t> ScanTable::Open(PageRequest request, const ClusterSnaps
     if (const std::shared_ptr<EndScan> end = scan.reader.lock())
       (*end)(absl::AbortedError("the reader of the scan had stalled, and this node needed its place for another"));
   }
-  if (!admitted) {
-    DropSnapshot(router_, snapshot);
-    return absl::ResourceExhaustedError("too many scans are running on this node; try again in a moment");
-  }
+  if (!admitted) return absl::ResourceExhaustedError("too many scans are running on this node; try again in a moment");
   RenewLater(id);
   return id;
 }
@@ -86,7 +83,8 @@ void ScanTable::Close(uint64_t id) {
 }
 
 void ScanTable::DropViews(const OpenScan& scan) {
-  if (!scan.snapshot.shards.empty()) return DropSnapshot(router_, scan.snapshot);
+  // Other scans may still read a snapshot's views. They are dropped with the SharedSnapshot.
+  if (!scan.snapshot.shards.empty()) return;
   for (const auto& [shard, view] : scan.listing->views()) DropHeldView(router_, shard, view);
 }
 

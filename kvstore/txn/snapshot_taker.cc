@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/service/snapshot_keeper.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe::txn {
@@ -20,30 +19,85 @@ constexpr int kDrainRoundTrips = 20;
 constexpr int kHoldRoundTrips = 2;
 constexpr int kMaxLapseScale = 8;
 constexpr uint64_t kMinPauseMs = 50;
+constexpr Duration kUseCheckPeriod = absl::Seconds(1);
+
+void NoteFailedTry(const absl::Status& status, absl::Status& failure) {
+  // The wait for a turn says less than why an earlier turn failed.
+  if (failure.ok() || !absl::IsResourceExhausted(status)) failure = status;
+}
+
+absl::Status NoSnapshotError(const absl::Status& failure) {
+  return absl::UnavailableError(absl::StrCat("no read snapshot could be taken in time (", failure.message(),
+                                             "); it needs all shards, and a cluster takes one per second; try again"));
+}
 
 }  // namespace
 
 Task<ClusterSnapshot> SnapshotTaker::Take(Instant deadline) {
-  Executor& executor = router_.executor();
   absl::Status failure;
   while (true) {
-    absl::StatusOr<ClusterSnapshot> snapshot = co_await TryOnce(scale_);
-    const absl::Status status = snapshot.status();
-    if (status.ok()) {
-      ++taken_;
-      scale_ = std::max(scale_ / 2, 1);
-      co_return std::move(snapshot);
-    }
-    if (absl::IsAborted(status) || absl::IsDeadlineExceeded(status)) scale_ = std::min(2 * scale_, kMaxLapseScale);
-    // The wait for a turn says less than why an earlier turn failed.
-    if (failure.ok() || !absl::IsResourceExhausted(status)) failure = status;
-    const Instant retry = executor.Now() + absl::Milliseconds(kMinPauseMs + random_.Below(kMinPauseMs));
-    if (retry >= deadline) break;
-    co_await SleepUntil(executor, retry);
+    absl::StatusOr<ClusterSnapshot> snapshot = co_await TryAndAdapt();
+    if (snapshot.ok()) co_return std::move(snapshot);
+    NoteFailedTry(snapshot.status(), failure);
+    const Instant retry = NextTry();
+    if (retry >= deadline) co_return NoSnapshotError(failure);
+    co_await SleepUntil(router_.executor(), retry);
   }
-  co_return absl::UnavailableError(
-      absl::StrCat("no read snapshot could be taken in time (", failure.message(),
-                   "); it needs all shards, and a cluster takes one per second; try again"));
+}
+
+Task<absl::Status> SnapshotTaker::Share(Instant deadline, Reply<SharedSnapshot> reply) {
+  std::shared_ptr<std::deque<Waiter>> waiters = waiters_.lock();
+  const bool is_first = waiters == nullptr;
+  if (is_first) waiters_ = waiters = std::make_shared<std::deque<Waiter>>();
+  if (waiters->size() < kMaxWaiters) {
+    waiters->push_back({deadline, std::move(reply), absl::OkStatus()});
+  } else {
+    reply(absl::ResourceExhaustedError("too many scans wait for a read snapshot on this node; try again in a moment"));
+  }
+  while (is_first && !waiters->empty()) {
+    // A call that arrives during the try may follow a write that the snapshot lacks, so it waits for the next one.
+    const size_t in_time = waiters->size();
+    const absl::StatusOr<ClusterSnapshot> snapshot = co_await TryAndAdapt();
+    if (snapshot.ok()) {
+      const SharedSnapshot shared = std::make_shared<ClusterSnapshot>(*snapshot);
+      DropWhenUnused(shared, *snapshot);
+      for (size_t i = 0; i < in_time; ++i) {
+        waiters->front().reply(shared);
+        waiters->pop_front();
+      }
+      continue;
+    }
+    const Instant retry = NextTry();
+    for (Waiter& waiter : *waiters) {
+      NoteFailedTry(snapshot.status(), waiter.failure);
+      if (retry >= waiter.deadline) waiter.reply(NoSnapshotError(waiter.failure));
+    }
+    std::erase_if(*waiters, [](const Waiter& waiter) { return !waiter.reply.awaited(); });
+    if (!waiters->empty()) co_await SleepUntil(router_.executor(), retry);
+  }
+  co_return absl::OkStatus();
+}
+
+Task<ClusterSnapshot> SnapshotTaker::TryAndAdapt() {
+  absl::StatusOr<ClusterSnapshot> snapshot = co_await TryOnce(scale_);
+  if (snapshot.ok()) {
+    ++taken_;
+    scale_ = std::max(scale_ / 2, 1);
+  } else if (absl::IsAborted(snapshot.status()) || absl::IsDeadlineExceeded(snapshot.status())) {
+    scale_ = std::min(2 * scale_, kMaxLapseScale);
+  }
+  co_return std::move(snapshot);
+}
+
+Instant SnapshotTaker::NextTry() {
+  return router_.executor().Now() + absl::Milliseconds(kMinPauseMs + random_.Below(kMinPauseMs));
+}
+
+// A deleter cannot do this, because a scan's transport may release the last reference after the router has gone.
+void SnapshotTaker::DropWhenUnused(const std::weak_ptr<const ClusterSnapshot>& users, const ClusterSnapshot& snapshot) {
+  if (users.expired()) return DropSnapshot(router_, snapshot);
+  Executor& executor = router_.executor();
+  (void)executor.RunAt(executor.Now() + kUseCheckPeriod, [this, users, snapshot] { DropWhenUnused(users, snapshot); });
 }
 
 Task<ClusterSnapshot> SnapshotTaker::TryOnce(int scale) {

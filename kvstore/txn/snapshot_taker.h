@@ -7,11 +7,15 @@
 #define TROUPE_KVSTORE_TXN_SNAPSHOT_TAKER_H_
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <memory>
 
 #include "actor/base/random.h"
 #include "kvstore/service/cross_shard.h"
 #include "kvstore/service/router.h"
+#include "kvstore/service/snapshot_keeper.h"
 #include "kvstore/store/task_runner.h"
 
 namespace troupe::txn {
@@ -19,14 +23,29 @@ namespace troupe::txn {
 // Its tasks must all run in one TaskRunner.
 class SnapshotTaker {
  public:
+  static constexpr size_t kMaxWaiters = 1024;
+
   SnapshotTaker(Cluster& cluster, Router& router, Random random)
       : cluster_(cluster), router_(router), random_(random) {}
 
+  // The caller has the snapshot to itself.
   Task<ClusterSnapshot> Take(Instant deadline);
+  // As SnapshotSharing::ShareSnapshot. The first call's task takes the snapshots, and ends when nobody waits any more.
+  Task<absl::Status> Share(Instant deadline, Reply<SharedSnapshot> reply);
 
   uint64_t taken() const { return taken_; }
 
  private:
+  struct Waiter {
+    Instant deadline;
+    Reply<SharedSnapshot> reply;
+    absl::Status failure;
+  };
+
+  // Tries once, and adapts the lapses to the outcome.
+  Task<ClusterSnapshot> TryAndAdapt();
+  Instant NextTry();
+  void DropWhenUnused(const std::weak_ptr<const ClusterSnapshot>& users, const ClusterSnapshot& snapshot);
   // Both lapses are multiplied by `scale`. kResourceExhausted means that it is not this barrier's turn.
   Task<ClusterSnapshot> TryOnce(int scale);
   // Sends the step to the positions from `first` to before `end`, and puts the views of kHold into the snapshot.
@@ -36,6 +55,8 @@ class SnapshotTaker {
   Cluster& cluster_;
   Router& router_;
   Random random_;
+  // Oldest first. The task that serves them owns them, so they are answered when the actor system stops.
+  std::weak_ptr<std::deque<Waiter>> waiters_;
   int scale_ = 1;  // kept between calls, one of which may be too short to find it
   std::atomic<uint64_t> taken_ = 0;
 };

@@ -17,13 +17,11 @@ namespace troupe {
 
 struct TxnService::Parts {
   static constexpr size_t kMaxCalls = 4096;
-  // A cluster takes one snapshot per second, so more could not be served in time.
-  static constexpr size_t kMaxSnapshotCalls = 32;
 
   Parts(Cluster& cluster, Router& router, ClusterClock& clock, Random random)
       : router(router),
         runner(cluster.system(), kMaxCalls),
-        snapshot_runner(cluster.system(), kMaxSnapshotCalls),
+        snapshot_runner(cluster.system(), txn::SnapshotTaker::kMaxWaiters),
         ages(clock, cluster.self().name),
         attempts(random.Split("process").Next()),
         coordinators(cluster),
@@ -82,6 +80,15 @@ Future<std::vector<KeyReading>> TxnService::ReadAtomically(std::vector<ReadKey> 
 Future<ClusterSnapshot> TxnService::OpenSnapshot(Duration timeout) {
   Parts& p = *parts_;
   return p.snapshot_runner.Start(p.snapshots.Take(p.CallWithin(timeout).deadline), p.router.executor().Now() + timeout);
+}
+
+Future<SharedSnapshot> TxnService::ShareSnapshot(Duration timeout) {
+  Parts& p = *parts_;
+  const Instant deadline = p.router.executor().Now() + timeout;
+  auto [snapshot, reply] = MakeFuture<SharedSnapshot>(p.router.executor(), deadline);
+  // The task may go on to serve later calls, so this one does not wait for its end.
+  (void)p.snapshot_runner.Start(p.snapshots.Share(p.CallWithin(timeout).deadline, std::move(reply)), deadline);
+  return std::move(snapshot);
 }
 
 }  // namespace troupe

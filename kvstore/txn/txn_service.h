@@ -16,6 +16,7 @@
 
 #include "actor/base/random.h"
 #include "kvstore/service/cross_shard.h"
+#include "kvstore/service/snapshot_keeper.h"
 
 namespace troupe {
 
@@ -34,7 +35,7 @@ struct TxnCounters {
 
 // Thread-safe, and never blocks. Cluster, router and clock must outlive it, and their actor system must stop before it
 // is destroyed.
-class TxnService final : public CrossShardCalls {
+class TxnService final : public CrossShardCalls, public SnapshotSharing {
  public:
   // Must be made before the cluster's Start, and started after it.
   TxnService(Cluster& cluster, Router& router, ClusterClock& clock, Random random);
@@ -48,6 +49,7 @@ class TxnService final : public CrossShardCalls {
   Future<std::vector<WriteOutcome>> Commit(WriteKeys request, const ShardMap& map, Duration timeout) override;
   Future<std::vector<KeyReading>> ReadAtomically(std::vector<ReadKey> reads, Duration timeout) override;
   Future<ClusterSnapshot> OpenSnapshot(Duration timeout) override;
+  Future<SharedSnapshot> ShareSnapshot(Duration timeout) override;
 
  private:
   struct Parts;

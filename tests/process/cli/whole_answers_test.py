@@ -1,5 +1,6 @@
 """Without flags, the CLI gives a program a complete and exact answer, from one point in time."""
 
+import concurrent.futures
 import json
 import subprocess
 
@@ -42,6 +43,40 @@ class OneMomentTest(WholeAnswersTest):
         self.fill(keys, "v")
         self.cli("get", *keys, code=REFUSED, says="--no-snapshot")
         self.assertEqual(len(self.objects("get", *keys, "--no-snapshot")), len(keys))
+
+    def test_concurrent_commands_succeed_and_see_their_own_writes(self) -> None:
+        # The small node has places for only four scans, and each listing takes several messages.
+        self.environment["TROUPE_ENDPOINT"] = self.start_node("--shards=4", "--memory=256MiB", name="small").address
+        self.environment["TROUPE_TIMEOUT"] = "15s"
+        self.fill([f"a/{i}" for i in range(2500)], "v")
+
+        def write_and_read(number: int) -> None:
+            for key in (f"own/{number}/1", f"own/{number}/2"):
+                self.cli("set", key, "v")
+                if number % 2:
+                    self.assertEqual(self.cli("count", f"own/{number}/"), key[-1] + "\n")
+                else:
+                    keys = self.cli("list", "--keys-only").splitlines()
+                    self.assertIn(key, keys)
+                    self.assertEqual(sum(each.startswith("a/") for each in keys), 2500)
+
+        with concurrent.futures.ThreadPoolExecutor(48) as threads:
+            list(threads.map(write_and_read, range(48)))
+
+    def test_a_scan_keeps_its_snapshot_when_the_others_end(self) -> None:
+        self.fill([f"a/{i}" for i in range(8000)], "v" * 2000)
+        self.cli("count")  # The next snapshot is a second away, so the scans below wait for it together.
+        request = kv_pb2.ScanRequest(snapshot=True, message_timeout_ms=30_000)
+        slow, cancelled, quick = (self.n1.kv.Scan(request, timeout=2 * node.DEADLINE) for _ in range(3))
+        first = len(next(slow).entries)
+        next(cancelled)
+        cancelled.cancel()
+        self.assertEqual(sum(len(each.entries) for each in quick), 8000)
+        self.cli("set", "z", "later")
+        # These take over three seconds, in which the node notices that the other scans have ended.
+        for _ in range(5):
+            self.assertEqual(self.cli("count", "z"), "1\n")
+        self.assertEqual(first + sum(len(each.entries) for each in slow), 8000)
 
 
 class CompleteTest(WholeAnswersTest):

@@ -164,6 +164,10 @@ class RestoreTest(actor_backups.ActorBackupCase):
         with grpc.insecure_channel(other.etcd_address) as etcd:
             self.assert_refused(grpc.StatusCode.UNAVAILABLE, etcd.unary_unary("/etcdserverpb.KV/Range"), b"\x0a\x01k")
         self.assertIn("add --again", self.troupe(self.target, "restore", self.backup, code=5))
+        for command in ("count", "export"):
+            refusal = self.troupe(self.target, "--timeout=2s", command, code=4)
+            self.assertIn("until its restore has finished", refusal)
+            self.assertNotIn("--no-snapshot", refusal)
 
         [problem] = self.problems()
         self.assertIn("abandoned", self.troupe(self.target, *problem["remedy"].split("`")[3].split()[1:]))

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/command_call.h"
@@ -160,8 +161,9 @@ ExitCode ScanKeys(CommandCall call, KvApi::ScanQuery query, const std::function<
   if (keys > 0) {
     call.print.Note(absl::StrCat("the result is incomplete after ", Counted(keys, "key", "keys"),
                                  ", and a snapshot cannot resume; discard the output"));
-  } else if (code == ExitCode::kUnavailable) {
-    call.print.Note("note: a snapshot needs every shard, and a cluster takes one per second; --no-snapshot takes none");
+  } else if (code == ExitCode::kUnavailable && absl::StrContains(status.message(), "read snapshot")) {
+    // Other causes, such as an unfinished restore, stop a scan without a snapshot too.
+    call.print.Note("note: --no-snapshot needs no snapshot, and reads the shards at different times");
   }
   return code;
 }
@@ -485,9 +487,10 @@ Command DefineList() {
                     kWatchFlag},
           .summary = "list the keys that start with PREFIX, in byte order",
           .details =
-              "A listing without a limit shows one point in time. A page, and a listing with --watch, may show\n"
-              "writes that are made while it runs. If more keys remain, stderr has the --after token of the\n"
-              "next page.",
+              "A listing without a limit shows one point in time, from a snapshot of the whole cluster. With\n"
+              "--no-snapshot it does not wait for one, but may show writes that are made while it runs, and so\n"
+              "part of a transaction. A page, and a listing with --watch, are always read in that way.\n"
+              "If more keys remain, stderr has the --after token of the next page.",
           .examples = "list user: --limit=10\nlist --keys-only -o plain\nlist log/ --to=log/2026 --reverse --limit=1"};
 }
 

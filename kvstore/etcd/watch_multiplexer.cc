@@ -214,7 +214,7 @@ void WatchMultiplexer::Cancel(int64_t id) {
   if (found.empty()) return;
   EventCursor& cursor = *found.mapped();
   // Events that were written before the request go out ahead of its response, as far as they are at hand and fit.
-  if (cursor.compact_revision == 0 && feed_->HasEventsOf(cursor)) SendRecent(cursor);
+  if (cursor.compact_revision == 0 && feed_->HasEventsOf(cursor) && MayWatch(cursor.filter.keys)) SendRecent(cursor);
   Retire(cursor);
   etcdserverpb::WatchResponse response = Response(id, feed_->revision());
   response.set_canceled(true);
@@ -368,6 +368,9 @@ bool WatchMultiplexer::Serve(const Cursor& cursor) {
     ahead_.push_back(cursor);
   } else if (!feed_->HasEventsOf(*cursor)) {
     CatchUp(cursor);
+  } else if (!MayWatch(cursor->filter.keys)) {
+    // The events may have been written after the permission was withdrawn, and before SetPermission tells of that.
+    ReportDenied(cursor);
   } else if (SendRecent(*cursor)) {
     // The other cursors get a turn before this one continues, or is found to be idle.
     ready_.push_back(cursor);
@@ -549,6 +552,11 @@ void WatchMultiplexer::EndFetch() {
   const EventWindow& events = recent ? feed_->recent() : fetch->events;
   const bool rebuilds = delivery_.has_value();
   if (!rebuilds) {
+    // As in Serve. The run of a canceled cursor is empty.
+    if (!cursor.canceled && !MayWatch(cursor.filter.keys)) {
+      Retire(*fetch->cursor);
+      denied_.push_back(fetch->cursor);
+    }
     // The run never goes beyond the feed, or a later progress notification would name a revision below its events.
     int64_t through = std::min(events.last(), feed_->revision());
     // The feed may have much more than one response holds, and the other cursors wait during the whole run.

@@ -16,6 +16,7 @@ void LeaderObserver::ReadAt(int64_t revision) {
 void LeaderObserver::OnRead(int64_t revision, const absl::StatusOr<etcdserverpb::RangeResponse>& range) {
   if (revision != 0 && absl::IsOutOfRange(range.status())) return ReadAt(0);  // compacted
   if (!range.ok()) return RetryOrFail(range.status(), [this, revision] { ReadAt(revision); });
+  if (!still_admitted_()) return Retire();
   v3electionpb::LeaderResponse leader;
   *leader.mutable_header() = range->header();
   if (revision != 0) leader.mutable_header()->set_revision(revision);

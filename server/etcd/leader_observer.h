@@ -4,6 +4,7 @@
 #define TROUPE_SERVER_ETCD_LEADER_OBSERVER_H_
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -13,7 +14,8 @@ namespace troupe::etcd {
 
 class LeaderObserver final : public Recipe {
  public:
-  LeaderObserver(const EtcdCall& call, std::string name) : Recipe(call), name_(std::move(name)) {}
+  LeaderObserver(const EtcdCall& call, std::string name)
+      : Recipe(call), name_(std::move(name)), still_admitted_(call.still_admitted) {}
 
  private:
   void Start() override { ReadAt(0); }
@@ -24,6 +26,7 @@ class LeaderObserver final : public Recipe {
   void OnRead(int64_t revision, const absl::StatusOr<etcdserverpb::RangeResponse>& range);
 
   const std::string name_;
+  const std::function<bool()> still_admitted_;
   std::pair<std::string, int64_t> sent_;  // the last key, with its mod_revision
 };
 

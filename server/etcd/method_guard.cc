@@ -63,10 +63,13 @@ absl::Status EndOfRefusedStream(const absl::Status& refusal, const RpcCall& rpc,
 }  // namespace
 
 struct EtcdGuard::Admitted {
-  Admitted(const TableRow& its_row, std::shared_ptr<RpcCall> its_rpc) : row(its_row), rpc(std::move(its_rpc)) {}
+  Admitted(const TableRow& its_row, std::shared_ptr<RpcCall> its_rpc, std::shared_ptr<const AuthUser> its_user)
+      : row(its_row), rpc(std::move(its_rpc)), user(std::move(its_user)) {}
 
   void End(const absl::Status& status) {
-    if (!ended.exchange(true)) rpc->Finish(status);
+    // In this order, so that whatever is sent after `ended` was seen cannot get ahead of the status.
+    rpc->Finish(status);
+    ended = true;
   }
 
   const TableRow& row;
@@ -78,6 +81,8 @@ struct EtcdGuard::Admitted {
   std::atomic<bool> ended = false;
   Mutex mutex;
   std::shared_ptr<const AuthUser> user TROUPE_GUARDED_BY(mutex);  // as of the last check
+  // The caller has been checked against this policy or a later one.
+  std::weak_ptr<const AuthPolicy> policy TROUPE_GUARDED_BY(mutex);
 };
 
 // Passes nothing on once the guard has ended the stream.
@@ -179,21 +184,24 @@ void EtcdGuard::Handle(const TableRow& row, const std::shared_ptr<RpcCall>& rpc,
   const absl::StatusOr<Principal> principal = Authorize(row, rpc->peer(), rpc->authorization());
   if (!principal.ok()) return rpc->Finish(principal.status());
   if (!row.second.options.waits()) return row.second.serve(CallOf(row, rpc, *principal), request);
-  const auto state = std::make_shared<Admitted>(row, rpc);
+  const auto state = std::make_shared<Admitted>(row, rpc, principal->user);
   // The state lives for as long as the handler holds the call.
   const std::shared_ptr<RpcCall> holding_state(state, rpc.get());
   EtcdCall call = CallOf(row, holding_state, *principal);
   call.lasting_needs = &state->needs;
+  call.still_admitted = AdmissionOf(state);
   row.second.serve(call, request);
-  Track(state, *principal);
+  Track(state);
 }
 
 std::unique_ptr<RpcStream> EtcdGuard::Open(const TableRow& row, const std::shared_ptr<RpcCall>& rpc) {
-  const auto state = std::make_shared<Admitted>(row, rpc);
   const absl::StatusOr<Principal> principal = Authorize(row, rpc->peer(), rpc->authorization());
+  const auto state = std::make_shared<Admitted>(row, rpc, principal.ok() ? principal->user : nullptr);
   if (principal.ok()) {
-    state->service = row.second.open(CallOf(row, rpc, *principal));
-    Track(state, *principal);
+    EtcdCall call = CallOf(row, rpc, *principal);
+    call.still_admitted = AdmissionOf(state);
+    state->service = row.second.open(call);
+    Track(state);
   } else if (const auto answers = row.second.options.answers_refusal; answers && answers(principal.status())) {
     return refused_watches_.Open(
         rpc, [this, &row, rpc] { return Authorize(row, rpc->peer(), rpc->authorization()).status(); });
@@ -203,11 +211,7 @@ std::unique_ptr<RpcStream> EtcdGuard::Open(const TableRow& row, const std::share
   return std::make_unique<Stream>(*this, state);
 }
 
-void EtcdGuard::Track(const std::shared_ptr<Admitted>& stream, const Principal& principal) {
-  {
-    MutexLock lock(stream->mutex);
-    stream->user = principal.user;
-  }
+void EtcdGuard::Track(const std::shared_ptr<Admitted>& stream) {
   MutexLock lock(mutex_);
   streams_.push_back(stream);
 }
@@ -243,6 +247,22 @@ std::shared_ptr<const AuthUser> EtcdGuard::Recheck(Admitted& stream) const {
   lock.Unlock();
   stream.End(end);
   return nullptr;
+}
+
+std::function<bool()> EtcdGuard::AdmissionOf(const std::shared_ptr<Admitted>& stream) const {
+  return [this, weak = std::weak_ptr(stream)] {
+    const std::shared_ptr<Admitted> state = weak.lock();
+    if (state == nullptr || state->ended) return false;
+    const std::shared_ptr<const AuthPolicy> latest = backend_.node.auth().policy().Latest();
+    {
+      MutexLock lock(state->mutex);
+      if (state->policy.lock() == latest) return true;
+    }
+    if (Recheck(*state) == nullptr) return false;
+    MutexLock lock(state->mutex);
+    state->policy = latest;
+    return true;
+  };
 }
 
 void EtcdGuard::RecheckStreams() {

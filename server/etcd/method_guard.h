@@ -6,6 +6,7 @@
 #define TROUPE_SERVER_ETCD_METHOD_GUARD_H_
 
 #include <atomic>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -54,9 +55,11 @@ class EtcdGuard {
   EtcdCall CallOf(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const Principal& principal);
   void Handle(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const std::string& request);
   std::unique_ptr<RpcStream> Open(const TableRow& row, const std::shared_ptr<RpcCall>& rpc);
-  void Track(const std::shared_ptr<Admitted>& stream, const Principal& principal);
+  void Track(const std::shared_ptr<Admitted>& stream);
   // Gives the stream's user as it is now, or ends the stream and gives null.
   std::shared_ptr<const AuthUser> Recheck(Admitted& stream) const;
+  // Gives EtcdCall::still_admitted.
+  std::function<bool()> AdmissionOf(const std::shared_ptr<Admitted>& stream) const;
   // Also forgets those that are over.
   std::vector<std::shared_ptr<Admitted>> OpenStreams();
 

@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -39,6 +40,9 @@ struct EtcdCall {
   PasswordChecker& passwords;
   // For a call that waits, ParseRequest stores its keys here, so that they are checked again when its user changes.
   KeyNeeds* lasting_needs = nullptr;
+  // For a stream or a call that waits, to be called before it sends data. If the users have changed, it checks the
+  // caller again, as the guard does periodically. False if the call has ended. Thread-safe, and it may be kept.
+  std::function<bool()> still_admitted;
 
   // For a request that writes, renews or revokes. It restricts a user with ranges to the leases of its own keys.
   KeyspaceCaller writer() const;

@@ -1,6 +1,7 @@
 #include "server/etcd/streams.h"
 
 #include <deque>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -25,16 +26,47 @@ constexpr Capacity kQueuedRenewals{.what = "queued etcd lease renewals",
 
 absl::Status UnparsableMessage() { return absl::InvalidArgumentError("a request of this stream cannot be parsed"); }
 
+// What the caller of a watch stream may read at this moment. Thread-safe.
+class WatchRights {
+ public:
+  explicit WatchRights(const EtcdCall& call)
+      : access_(call.backend.access),
+        operation_(call.operation.name),
+        still_admitted_(call.still_admitted),
+        caller_(call.principal) {}
+
+  void SetCaller(const Principal& principal) {
+    MutexLock lock(mutex_);
+    caller_ = principal;
+  }
+
+  bool Allows(const KeyBounds& keys) {
+    if (!still_admitted_()) return false;  // this may call SetCaller
+    MutexLock lock(mutex_);
+    return !caller_.user->IsLimitedToRanges() || AllowsKeys(access_, operation_, caller_, {.read = {keys}});
+  }
+
+ private:
+  AccessControl& access_;
+  const std::string_view operation_;
+  const std::function<bool()> still_admitted_;
+  Mutex mutex_;
+  Principal caller_ TROUPE_GUARDED_BY(mutex_);
+};
+
 class EtcdWatchCall final : public EtcdStream {
  public:
   explicit EtcdWatchCall(const EtcdCall& call)
       : rpc_(call.rpc),
-        access_(call.backend.access),
-        operation_(call.operation.name),
+        rights_(std::make_shared<WatchRights>(call)),
         session_(call.backend.node.etcd().Watch(call.keyspace, rpc_->requires_leader(),
-                                                std::make_shared<CallSink>(rpc_), PermissionOf(call.principal))) {}
+                                                std::make_shared<CallSink>(rpc_), Permission())) {}
 
-  void SetCaller(const Principal& principal) override { session_->SetPermission(PermissionOf(principal)); }
+  void SetCaller(const Principal& principal) override {
+    rights_->SetCaller(principal);
+    // This cancels also the denied watches that have no events.
+    session_->SetPermission(Permission());
+  }
   void Take(const std::string& message) override {
     etcdserverpb::WatchRequest request;
     if (!request.ParseFromString(message)) return rpc_->Finish(UnparsableMessage());
@@ -43,16 +75,10 @@ class EtcdWatchCall final : public EtcdStream {
   void CallerEnded() override {}
 
  private:
-  WatchPermission PermissionOf(const Principal& principal) const {
-    if (!principal.user->IsLimitedToRanges()) return nullptr;
-    return [&access = access_, operation = operation_, principal](const KeyBounds& keys) {
-      return AllowsKeys(access, operation, principal, {.read = {keys}});
-    };
-  }
+  WatchPermission Permission() const { return std::bind_front(&WatchRights::Allows, rights_); }
 
   const std::shared_ptr<RpcCall> rpc_;
-  AccessControl& access_;
-  const std::string_view operation_;
+  const std::shared_ptr<WatchRights> rights_;
   const std::unique_ptr<WatchSession> session_;
 };
 

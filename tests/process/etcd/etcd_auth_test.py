@@ -268,6 +268,26 @@ class StreamTest(AuthCase):
         for call in (waiter.result, renewals.__next__, *(watch.__next__ for watch in watches)):
             self.assertEqual(outcome(call), etcd_users.LOGIN_NEEDED)
 
+    def test_no_watch_gets_an_event_that_was_written_after_authentication_was_enabled(self) -> None:
+        for _ in range(3):
+            self.root.AuthDisable()
+            watch = self.anonymous.watch(key=b"a")
+            self.anonymous.AuthEnable()
+            self.root.Put(key=b"a", value=b"secret")
+            self.assertEqual(outcome(watch.__next__), etcd_users.LOGIN_NEEDED)
+
+    def test_no_watch_or_observer_gets_what_was_written_after_the_loss_of_its_range(self) -> None:
+        leader = self.root.Campaign(name=b"/old/e").leader
+        for _ in range(3):
+            etcd_users.grant(self.root, "pg1", READ=b"/old/")
+            watch, observer = self.pg1.watch(key=b"/old/a"), self.pg1.Observe(name=b"/old/e")
+            next(observer)
+            self.root.RoleRevokePermission(role="pg1", **etcd_users.prefix(b"/old/"))
+            self.root.Put(key=b"/old/a", value=b"secret")
+            self.root.Proclaim(leader=leader, value=b"secret")
+            self.assertEqual(etcd_users.refusal_of_watch(watch), DENIED)
+            self.assertEqual(outcome(observer.__next__), DENIED)
+
     def test_without_a_valid_login_each_watch_is_created_and_cancelled(self) -> None:
         self.root.UserChangePassword(name="pg1", password="new")
         for client, expected in [(self.pg1, INVALID_TOKEN), (self.anonymous, NO_USER)]:

@@ -10,6 +10,7 @@
 #include "kvstore/admin/placement_snapshot.h"
 #include "kvstore/admin/placement_upgrade.h"
 #include "kvstore/placement/controller.h"
+#include "kvstore/placement/placement.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {
@@ -76,8 +77,12 @@ void AddAnswersOfMembers(Cluster& cluster, const std::map<std::string, NodeProfi
       continue;
     }
     // A suspected member is down already, and gossip reports it.
-    if (member.state != swim::State::kAlive || member.node.id == cluster.self().id) continue;
-    snapshot.silent.push_back(member.node);
+    if (member.state != swim::State::kAlive) continue;
+    if (member.node.id != cluster.self().id) {
+      snapshot.silent.push_back(member.node);
+    } else if (!cluster.health().Problems().contains(kStoppingSubject)) {
+      continue;  // this node is up, since it answers the request for status
+    }
     if (node == nullptr) continue;
     snapshot.conditions.liveness[node->number] = Liveness::kDown;
     snapshot.conditions.space.erase(node->number);

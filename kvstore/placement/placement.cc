@@ -184,6 +184,9 @@ NodeProfile Placement::Profile() const {
 // The controller puts a new node into the map as soon as it has the profile. So a node that joins an earlier release
 // first looks at the cluster's version, and leaves no trace in the map if it cannot serve there.
 void Placement::Handle(GetNodeProfile, Reply<NodeProfile> reply, Context& context) {
+  if (host_.cluster.health().Problems().contains(kStoppingSubject)) {
+    return reply(absl::UnavailableError("this node is stopping"));
+  }
   const std::string peer = host_.raise->last_earlier_peer();
   const auto is_that_peer = [&](const swim::Member& member) {
     return member.node.name == peer && member.state == swim::State::kAlive;

@@ -55,6 +55,10 @@ struct ReserveForRestore {
   uint64_t bytes = 0;
 };
 
+// The subject of the problem that a node reports from the moment when it begins to stop. The node then gives no
+// profile, so that `status` counts it as down while it still hands its shards over.
+inline constexpr char kStoppingSubject[] = "stopping";
+
 struct PlacementHost {
   Cluster& cluster;
   LogWriter& writer;

@@ -82,6 +82,14 @@ std::string MachineName() {
   return name;
 }
 
+// A node that may hold replicas does not leave when it stops, so that the cluster reports its absence.
+bool IsDispensable(TroupeNode& node, const NodeConfig& config, bool decommissioned) {
+  const ClusterMap map = node.map();
+  const ClusterMap::Node* self = map.Find(node.identity().id);
+  const bool holds_replicas = self != nullptr && map.HasReplicas(*self);
+  return decommissioned || (config.storage != "on" && !holds_replicas);
+}
+
 }  // namespace
 
 ThreadExecutorOptions NodeRuntime::ExecutorOptionsFor(const App& app) const {
@@ -383,6 +391,13 @@ absl::Status NodeRuntime::Serve() {
 absl::Status NodeRuntime::StopServing(const char* cause) {
   stop_began_ = executor_.Now();
   if (stopped_serving_.has_value()) return *stopped_serving_;
+  // The others will miss this node, so they must not count on it while it hands its shards over.
+  if (!IsDispensable(*node_, options_.config, decommissioned()) && node_->cluster().Members().size() > 1) {
+    node_->health().Report(executor_.Now(), kStoppingSubject,
+                           {.summary = absl::StrCat("node ", options_.config.name, " is stopping"),
+                            .remedy = "start it again before you stop another node",
+                            .own = true});
+  }
   disk_monitor_->BeginStop();
   const Duration timeout = stop_timeout();
   {
@@ -433,12 +448,8 @@ bool NodeRuntime::DiskHangs() const {
   return false;
 }
 
-// A node that may hold replicas does not leave, so that the cluster reports its absence.
 void NodeRuntime::LeaveIfDispensable(Duration timeout) {
-  const ClusterMap map = node_->map();
-  const ClusterMap::Node* self = map.Find(node_->identity().id);
-  const bool holds_replicas = self != nullptr && map.HasReplicas(*self);
-  if (!decommissioned() && (options_.config.storage == "on" || holds_replicas)) return;
+  if (!IsDispensable(*node_, options_.config, decommissioned())) return;
   // If the announcement is lost, the others find this node dead instead.
   node_->cluster().Leave(timeout).Wait().IgnoreError();
 }

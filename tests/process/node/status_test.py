@@ -2,11 +2,13 @@
 
 import json
 import re
+import signal
 
 import claims
 import etcd_api
 import node
 import scale_cluster
+from standard.health.v1 import health_pb2, health_pb2_grpc
 from troupe.cluster.v1 import cluster_pb2
 
 
@@ -54,6 +56,18 @@ class StatusTest(scale_cluster.ScaleTest):
         self.restart(n2, await_ready=False)
         self.assertIn("1 node may fail", self.troupe("status", "--wait=healthy", "--timeout=60s", via=n1))
         self.assertEqual(n1.members()["n2"], "ALIVE")
+
+    def test_a_node_that_has_begun_to_stop_counts_as_down(self) -> None:
+        n1, _, n3 = self.create_cluster(3, shards=2)
+        self.troupe("status", "--wait=healthy", "--timeout=60s")
+        health = health_pb2_grpc.HealthStub(n3.channel).Watch(health_pb2.HealthCheckRequest(), timeout=node.DEADLINE)
+        self.assertEqual(next(health).status, health_pb2.HealthCheckResponse.SERVING)
+        n3.send(signal.SIGTERM)
+        self.assertEqual(next(health).status, health_pb2.HealthCheckResponse.NOT_SERVING)
+        status = n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE)
+        self.assertEqual((status.health, status.nodes_may_fail), (cluster_pb2.HEALTH_DEGRADED, 0))
+        self.assertIn("node n3 at", status.problems[0].summary)
+        self.assertEqual(n3.wait(), 0)
 
     def test_a_node_that_reaches_nobody_suspects_its_own_network_first(self) -> None:
         _, *others = self.create_cluster(3, shards=1)

@@ -144,6 +144,15 @@ class ExactTest(WholeAnswersTest):
         self.cli("txn", "--if", "number bank/ada > 29", "--if", "number bank/alan = 0", *withdraw)
         self.assertEqual(self.cli("get", "bank/ada", "bank/alan"), "bank/ada\t70\nbank/alan\t30\n")
 
+    def test_a_decimal_is_not_ordered_as_bytes_by_mistake(self) -> None:
+        self.cli("set", "n", "100")
+        for decimal in ("29.5", "-0.5", ".5", "29."):
+            self.cli("txn", "--if", f"value n > {decimal}", code=USAGE, says="10 is less than 9")
+            test = {"key": "n", "op": "<", "value": decimal}
+            self.cli("txn", "-", stdin=json.dumps({"if": [test]}), code=USAGE, says="10 is less than 9")
+        for text in ("bytes n < 29.5", "value n != 29.5", "value n > 1.2.3", "value n > ."):
+            self.cli("txn", "--if", text)
+
     def test_a_value_that_is_no_number_runs_neither_branch_in_any_shard(self) -> None:
         self.cli("set", "price", "9.5")
         writes = [f"--{branch}=set k{i} 1" for branch in ("then", "else") for i in range(8)]

@@ -156,7 +156,7 @@ Command DefineTxn() {
               "If every --if comparison holds, the --then operations run. Otherwise the --else operations run,\n"
               "and the exit code is 1. Each flag may be repeated, and its words are quoted as in help values.\n\n"
               "A TEST is one of these, and != < > may stand in place of =.\n"
-              "  value KEY = VALUE  compares bytes, but refuses < and > with an integer\n"
+              "  value KEY = VALUE  compares bytes, but refuses < and > with a number\n"
               "  number KEY = N     compares integers; a missing key counts as 0, as in incr\n"
               "  bytes KEY = VALUE  compares bytes, whatever they look like\n"
               "  version KEY = N\n"

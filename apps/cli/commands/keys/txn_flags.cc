@@ -44,7 +44,7 @@ absl::StatusOr<Txn::Compare> CompareFromWords(const Statement& words, const TxnV
   if (as_bytes) {
     absl::StatusOr<std::string> value = read_value(words[3]);
     if (!value.ok()) return value.status();
-    if (subject == "value" && OrdersAnInteger(*relation, *value)) {
+    if (subject == "value" && OrdersANumber(*relation, *value)) {
       return absl::InvalidArgumentError(
           "as bytes, 10 is less than 9; instead of value, write number to compare integers, or else bytes");
     }
@@ -142,10 +142,12 @@ std::optional<Txn::Compare::Relation> ParseTxnRelation(std::string_view text) {
   return std::nullopt;
 }
 
-bool OrdersAnInteger(Txn::Compare::Relation relation, std::string_view value) {
+bool OrdersANumber(Txn::Compare::Relation relation, std::string_view value) {
   if (relation != Txn::Compare::Relation::kLess && relation != Txn::Compare::Relation::kGreater) return false;
   if (value.starts_with('-') || value.starts_with('+')) value.remove_prefix(1);
-  return !value.empty() && value.find_first_not_of("0123456789") == std::string_view::npos;
+  // Digits with at most one point. With more, it is something else, such as a version or an address.
+  return value.find_first_not_of("0123456789.") == std::string_view::npos &&
+         value.find_first_not_of('.') != std::string_view::npos && value.find('.') == value.rfind('.');
 }
 
 }  // namespace troupe

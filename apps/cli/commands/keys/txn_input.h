@@ -31,7 +31,7 @@ absl::StatusOr<Txn> ParseTxnJson(std::istream& in);
 // Takes =, ==, !=, < or >.
 std::optional<Txn::Compare::Relation> ParseTxnRelation(std::string_view text);
 // Whether a comparison of values looks like one of numbers, whose order differs from that of their bytes.
-bool OrdersAnInteger(Txn::Compare::Relation relation, std::string_view value);
+bool OrdersANumber(Txn::Compare::Relation relation, std::string_view value);
 
 // Takes decimal digits only, after a minus sign if the type has one.
 template <typename Integer>

@@ -119,7 +119,7 @@ Txn::Compare CompareFromJson(TxnItemFields& fields) {
   const std::optional<Txn::Compare::Relation> relation = ParseTxnRelation(fields.Text("op").value_or("="));
   if (!relation.has_value()) fields.Fail("op", "must be =, !=, < or >");
   compare.relation = relation.value_or(Txn::Compare::Relation::kEqual);
-  if (value.has_value() && OrdersAnInteger(compare.relation, *value)) {
+  if (value.has_value() && OrdersANumber(compare.relation, *value)) {
     fields.Fail("value",
                 R"(compares bytes, so 10 is less than 9; write "number" to compare integers, or else "bytes")");
   }

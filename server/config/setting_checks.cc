@@ -229,14 +229,21 @@ absl::Status CheckListenExposure(const NodeConfig& config, const GivenSetting& l
   const std::string host = HostOf(config.advertise.empty() ? config.listen : config.advertise);
   const std::string certified = IsWildcard(host) ? "$(hostname)" : absl::StrReplaceAll(host, {{"[", ""}, {"]", ""}});
   const std::string files = "certs/" + config.name;
+  const std::string flags = absl::StrCat(" --name=", config.name, " --listen=", AsWord(config.listen),
+                                         " --tls-ca=certs/ca.crt --tls-cert=", files, ".crt --tls-key=", files, ".key");
+  // Beyond loopback, a node that joins nobody creates no cluster by itself.
+  const bool may_need_init = config.join.empty();
   return absl::InvalidArgumentError(absl::StrCat(
       listen.place, ": ", QuotedValue(listen.value),
       " is not on loopback, and without TLS anyone who reaches it has full access",
       "\n  create certificates, and add them to the node's other settings (see --help=security):",
       "\n    troupe certs certs ", config.name, " --host=", certified,  //
-      "\n    troupe-node --name=", config.name, " --listen=", AsWord(config.listen),
-      " --tls-ca=certs/ca.crt --tls-cert=", files, ".crt --tls-key=", files, ".key",
-      "\n  or add --tls-mode=off, if you trust the network or this node's cluster already runs without TLS"));
+      may_need_init ? absl::StrCat("\n  if the node has never run, create its cluster:\n    troupe-node init", flags)
+                    : "",
+      "\n  start the node:\n    troupe-node", flags,
+      "\n  or add --tls-mode=off, if you trust the network or this node's cluster already runs without TLS",
+      may_need_init ? ";\n  a node that has never run then needs `troupe-node init` first too, with the same flags"
+                    : ""));
 }
 
 absl::Status CheckHttpExposure(const NodeConfig& config, const GivenSetting& http) {

@@ -5,6 +5,7 @@ The hosts are network namespaces, so no port is open on the real network."""
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import unittest
 
@@ -59,7 +60,7 @@ class OpenListenTest(HostsCase):
         n1.stop()
 
         error = self.execute(*host, node.NODE, "--data-dir=" + n1.data_dir, "--listen=10.0.1.2:7101").stdout
-        create, start = (line.split() for line in re.findall(r"^ +(troupe.*)", error, re.MULTILINE))
+        create, _, start = (line.split() for line in re.findall(r"^ +(troupe.*)", error, re.MULTILINE))
         self.assertEqual(self.execute(node.CLI, *create[1:]).returncode, 0)
         self.assertEqual(start[:3], ["troupe-node", "--name=n1", "--listen=10.0.1.2:7101"])
         n1.start(*start[3:], listen="10.0.1.2:7101", tracer=host, cwd=self.directory)
@@ -68,6 +69,34 @@ class OpenListenTest(HostsCase):
         admin = ["--tls-cert=certs/admin.crt", "--tls-key=certs/admin.key"]
         self.assertEqual(self.execute(*cli, *admin, "get", "a").stdout, "kept\n")
         self.assertNotEqual(self.execute(*cli, "auth", "user", "add", "stranger", "--role=admin").returncode, 0)
+
+    def test_the_commands_in_the_error_are_enough_on_a_fresh_directory(self) -> None:
+        host = self.network.add_host(1)
+        error = self.execute(*host, node.NODE, "--listen=0.0.0.0:7101").stdout
+        # The host's name stands for the address at which it is reached.
+        lines = re.findall(r"^ +(troupe.*)", error.replace("$(hostname)", "10.0.1.2"), re.MULTILINE)
+        create, init, start = (shlex.split(line) for line in lines)
+        self.assertEqual(self.execute(node.CLI, *create[1:]).returncode, 0)
+        n1 = self.node()
+        done = self.execute(*host, node.NODE, *init[1:], "--data-dir=" + n1.data_dir)
+        self.assertEqual(done.returncode, 0, done.stdout)
+        self.assertEqual(start[1:], init[2:])
+        # Unlike the fixture, this runs no init of its own.
+        with subprocess.Popen([*host, node.NODE, *start[1:], "--data-dir=" + n1.data_dir], cwd=self.directory,
+                              env=node.clean_environment(), stdout=subprocess.DEVNULL) as started:
+            try:
+                status = self.execute(node.CLI, "--endpoint=10.0.1.2:7101", "--tls-ca=certs/ca.crt",
+                                      "--tls-cert=certs/admin.crt", "--tls-key=certs/admin.key", "status",
+                                      "--wait=healthy", "--timeout=25s")
+            finally:
+                started.kill()
+        self.assertEqual(status.returncode, 0, status.stdout)
+        self.assertIn("`troupe-node init`", error.partition("--tls-mode=off")[2])
+
+    def test_a_node_that_joins_is_not_told_to_create_a_cluster(self) -> None:
+        done = self.execute(*self.network.add_host(1), node.NODE, "--listen=0.0.0.0:7101", "--join=10.0.1.2:7102")
+        self.assertEqual(done.returncode, USAGE, done.stdout)
+        self.assertNotIn("init", done.stdout)
 
 
 class LoopbackByMistakeTest(HostsCase):

@@ -19,7 +19,10 @@ Problem QuarantineProblem(const NodeIdentity& self, const Probation& probation) 
                                  probation.elected ? " and without --bootstrap-expect" : "",
                                  " to rejoin, on its original directory or an empty one; ",
                                  "or as `troupe-node --keep-cluster=", self.cluster_id,
-                                 "` to keep the new cluster; leave its other flags as they are")};
+                                 "` to keep the new cluster; leave its other flags as they are. ",
+                                 "If its directory is lost and the other nodes have no quorum without it, ",
+                                 "as after the loss of the first of two nodes, it cannot rejoin yet: stop the others, ",
+                                 "run `troupe-node recover DATA_DIR...` on their directories, and start them again")};
 }
 
 }  // namespace

@@ -180,7 +180,7 @@ class OtherClusterTest(remedies.RemedyTest):
 
     def establish_in_place_of_a_member(self, name):
         member, stranger = self.bootstrap_in_place_of_a_member(name)
-        with self.remedy("troupe-node --keep-cluster=", via=stranger, alternatives=1):
+        with self.remedy("troupe-node --keep-cluster=", via=stranger, alternatives=2):
             stranger.stop()
             stranger.start(*self.take_command(1)[1:], listen=stranger.address)
         self.troupe("set", "k", "v", via=stranger)
@@ -188,7 +188,7 @@ class OtherClusterTest(remedies.RemedyTest):
 
     def test_a_quarantined_node_rejoins(self):
         member, stranger = self.bootstrap_in_place_of_a_member("n2")
-        with self.remedy("restart it as `troupe-node --join=", via=stranger, alternatives=1):
+        with self.remedy("restart it as `troupe-node --join=", via=stranger, alternatives=2):
             stranger.stop()
             _, join, data_dir = self.take_command(DIRECTORY=self.named("n2").data_dir)
             stranger.data_dir = data_dir.removeprefix("--data-dir=")

@@ -44,6 +44,23 @@ class TwoNodesTest(scale_cluster.ScaleTest):
         self.start_alone(self.n2)
         self.assert_serves()
 
+    def test_a_first_node_that_is_quarantined_on_an_empty_directory_names_the_recovery(self) -> None:
+        n1, n2 = self.n1, self.n2
+        self.await_standbys()
+        n1.stop()
+        shutil.rmtree(n1.data_dir)
+        n1.start(listen=n1.address)
+        n1.await_log("takes this node for a member")
+        self.assertIn("`troupe-node recover DATA_DIR...`", self.troupe("status", via=n1, code=6))
+        n1.stop()
+        n2.stop()
+        self.recover(n2)
+        n2.start(listen=n2.address)
+        shutil.rmtree(n1.data_dir)
+        n1.start("--join=" + n2.address, listen=n1.address)
+        self.troupe("status", "--wait=healthy", "--timeout=60s")
+        self.assert_serves(n1)
+
     def test_the_first_node_serves_without_the_second_which_catches_up(self) -> None:
         self.n2.kill()
         self.assert_serves()

@@ -330,7 +330,8 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   }
   status.set_nodes_may_fail(static_cast<uint32_t>(replication.nodes_may_fail));
   status.set_copies_per_shard(static_cast<uint32_t>(replication.fewest_voters));
-  status.set_shards_serving(static_cast<uint32_t>(replication.serving_shards));
+  // During a restore the shards have leaders, but every call for data is refused.
+  status.set_shards_serving(snapshot.map.restoring ? 0 : static_cast<uint32_t>(replication.serving_shards));
   const ActorSystemStats actors = cluster_.system().stats();
   status.set_actors(actors.alive);
   status.set_actor_restarts(actors.restarts);

@@ -168,6 +168,7 @@ class RestoreTest(actor_backups.ActorBackupCase):
             refusal = self.troupe(self.target, "--timeout=2s", command, code=4)
             self.assertIn("until its restore has finished", refusal)
             self.assertNotIn("--no-snapshot", refusal)
+        self.assertIn(", 0 of them serving", self.troupe(self.target, "status", code=6))
 
         [problem] = self.problems()
         self.assertIn("abandoned", self.troupe(self.target, *problem["remedy"].split("`")[3].split()[1:]))

@@ -16,6 +16,7 @@ EXEMPT = [
     "while the node still runs",  # tests/process/mishaps/mishaps_test.py runs it
     "troupe pool quota POOL SIZE",  # likewise
     "on that node's directory alone",  # tests/process/cluster/two_nodes_test.py runs it
+    "on their directories, and start them again",  # likewise
     "--again` with that backup, unless",  # tests/process/backup/restore_test.py runs it
     "troupe restore --abandon",  # likewise, with the other command of that remedy
     "can take its replicas, and run",  # only in the log: status prints LostNodeRemedy instead

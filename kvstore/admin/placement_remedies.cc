@@ -104,7 +104,10 @@ std::string UnderReplicationRemedy(const PlacementSnapshot& snapshot) {
   const auto is_live_store = [&](const ClusterMap::Node& node) {
     return node.Stores() && snapshot.conditions.IsUp(node.number);
   };
-  if (std::ranges::count_if(snapshot.map.nodes, is_live_store) < 2) return StartAgain(down);
+  if (std::ranges::count_if(snapshot.map.nodes, is_live_store) < 2) {
+    return absl::StrCat(StartAgain(down), "; otherwise add a node, or go on with one copy after `troupe decommission ",
+                        down.size() == 1 ? *down.begin() : "NODE", "`");
+  }
   return absl::StrCat(
       StartAgain(down),
       "; otherwise the replicas are rebuilt after --replace-after, or at once with `troupe decommission ",

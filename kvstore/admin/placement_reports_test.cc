@@ -103,7 +103,8 @@ TEST(PlacementReportTest, TwoNodesAreUnderReplicatedUntilTheStandbysAreInSync) {
   EXPECT_THAT(UnderReplicationRemedy(snapshot), HasSubstr("wait for n2 to catch up on shard/4;"));
   snapshot.conditions.liveness[2] = Liveness::kDown;
   EXPECT_EQ(Report(snapshot).under_replicated_shards_size(), kShards);
-  EXPECT_EQ(UnderReplicationRemedy(snapshot), "start n2 again");
+  EXPECT_EQ(UnderReplicationRemedy(snapshot),
+            "start n2 again; otherwise add a node, or go on with one copy after `troupe decommission n2`");
 }
 
 TEST(PlacementReportTest, WarnsOfAZoneWithAQuorum) {

@@ -186,6 +186,10 @@ class OtherClusterTest(remedies.RemedyTest):
         self.troupe("set", "k", "v", via=stranger)
         return member, stranger
 
+    def give_up_the_standbys(self, member):
+        with self.remedy("go on with one copy", via=member):
+            self.follow(via=member)
+
     def test_a_quarantined_node_rejoins(self):
         member, stranger = self.bootstrap_in_place_of_a_member("n2")
         with self.remedy("restart it as `troupe-node --join=", via=stranger, alternatives=2):
@@ -200,6 +204,7 @@ class OtherClusterTest(remedies.RemedyTest):
         member, _ = self.bootstrap_in_place_of_a_member("n2")
         with self.remedy("if not: troupe forget"):
             self.follow()
+        self.give_up_the_standbys(member)
         self.troupe("status", via=member)
 
     def test_a_node_with_another_name_says_which_to_forget(self):
@@ -207,6 +212,7 @@ class OtherClusterTest(remedies.RemedyTest):
         with self.remedy("run in that cluster", via=stranger, alternatives=1):
             self.troupe("get", "k", via=stranger)
             self.follow(via=member)
+        self.give_up_the_standbys(member)
         self.await_health()
 
     def test_the_node_joins_its_old_cluster(self):

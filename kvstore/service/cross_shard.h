@@ -3,6 +3,7 @@
 #define TROUPE_KVSTORE_SERVICE_CROSS_SHARD_H_
 
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "actor/base/time.h"
@@ -23,6 +24,9 @@ struct ClusterSnapshot {
   std::vector<ScanResult> shards;  // in slot order, with `view`, `revision` and `has_system_rows`
 };
 
+// Its views are dropped soon after the last reference has gone.
+using SharedSnapshot = std::shared_ptr<const ClusterSnapshot>;
+
 // Thread-safe.
 class CrossShardCalls {
  public:
@@ -35,6 +39,9 @@ class CrossShardCalls {
   // exceed kMaxPageBytes together.
   virtual Future<std::vector<KeyReading>> ReadAtomically(std::vector<ReadKey> reads, Duration timeout) = 0;
   virtual Future<ClusterSnapshot> OpenSnapshot(Duration timeout) = 0;
+  // Returns the next snapshot that this node begins to take, so it has every write that was acknowledged before the
+  // call. A cluster takes only one per second, so all calls that wait for it get the same one.
+  virtual Future<SharedSnapshot> ShareSnapshot(Duration timeout) = 0;
 };
 
 }  // namespace troupe

@@ -309,8 +309,7 @@ void KvService::Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanC
     scanning->Begin(std::move(page), snapshot);
   };
   if (!request.snapshot()) return begin(SharedSnapshot());
-  auto& snapshots = dynamic_cast<SnapshotSharing&>(txn_writer_.cross_shard());
-  snapshots.ShareSnapshot(std::min(timeout, message_timeout)).Then(std::move(begin));
+  txn_writer_.cross_shard().ShareSnapshot(std::min(timeout, message_timeout)).Then(std::move(begin));
 }
 
 void KvService::GetLimits(const kv::v1::GetLimitsRequest&, Duration, Done<kv::v1::GetLimitsResponse> done) {

@@ -26,7 +26,7 @@ class ScanTable {
 
   explicit ScanTable(Router& router) : router_(router) {}
 
-  // Returns the scan's ID. Takes over the snapshot, which has no shards for a plain scan. `reader` is called if the
+  // Returns the scan's ID. Keeps renewing the snapshot, which has no shards for a plain scan. `reader` is called if the
   // scan is evicted, and the scan is closed soon after it is destroyed.
   absl::StatusOr<uint64_t> Open(PageRequest request, const ClusterSnapshot& snapshot, std::weak_ptr<EndScan> reader);
   // The scan waits for its reader, and may be evicted, until Resume.

@@ -3,26 +3,12 @@
 #define TROUPE_KVSTORE_SERVICE_SNAPSHOT_KEEPER_H_
 
 #include <cstdint>
-#include <memory>
 
 #include "kvstore/replica/commands/content_requests.h"
 #include "kvstore/service/cross_shard.h"
 #include "kvstore/service/router.h"
 
 namespace troupe {
-
-// Its views are dropped soon after the last reference has gone.
-using SharedSnapshot = std::shared_ptr<const ClusterSnapshot>;
-
-// Every CrossShardCalls implements this too. Thread-safe.
-class SnapshotSharing {
- public:
-  virtual ~SnapshotSharing() = default;
-
-  // Returns the next snapshot that this node begins to take, so it has every write that was acknowledged before the
-  // call. A cluster takes only one per second, so all calls that wait for it get the same one.
-  virtual Future<SharedSnapshot> ShareSnapshot(Duration timeout) = 0;
-};
 
 // A read that finds nothing, and only renews the view.
 ReadBucketPart ViewRenewal(const Router& router, ShardId shard, uint64_t view);

@@ -30,7 +30,7 @@ class SnapshotTaker {
 
   // The caller has the snapshot to itself.
   Task<ClusterSnapshot> Take(Instant deadline);
-  // As SnapshotSharing::ShareSnapshot. The first call's task takes the snapshots, and ends when nobody waits any more.
+  // As CrossShardCalls::ShareSnapshot. The first call's task takes the snapshots, and ends when nobody waits any more.
   Task<absl::Status> Share(Instant deadline, Reply<SharedSnapshot> reply);
 
   uint64_t taken() const { return taken_; }

@@ -35,7 +35,7 @@ struct TxnCounters {
 
 // Thread-safe, and never blocks. Cluster, router and clock must outlive it, and their actor system must stop before it
 // is destroyed.
-class TxnService final : public CrossShardCalls, public SnapshotSharing {
+class TxnService final : public CrossShardCalls {
  public:
   // Must be made before the cluster's Start, and started after it.
   TxnService(Cluster& cluster, Router& router, ClusterClock& clock, Random random);

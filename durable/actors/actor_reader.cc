@@ -189,7 +189,7 @@ Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, siz
     const absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline, &head_memory);
     if (!stored.ok()) co_return stored.status();
     const pb::ActorJournal& journal = stored->head.journal();
-    EventPage page{*std::move(events), journal.truncated() + 1, journal.last(), journal.deleted()};
+    EventPage page{*std::move(events), FirstEvent(journal), journal.last(), journal.deleted(), journal.gaps()};
     if ((in_row == 1 && !IsPurging(journal)) || from >= page.first) co_return page;
     // A shared row outlasts its first events, and a deleted actor's rows wait for their purge. The scan may have ended
     // before the oldest event that is kept.

@@ -24,8 +24,10 @@ int WarningLevelOf(size_t state_bytes) {
 
 void EventSourcedBase::Append(const google::protobuf::Message& event, Context& context) {
   actor::v1::Event& stored = *emitted_.Add();
+  stored.set_sequence(std::max(last_event(), context.batch_.event_floor()) + 1);
+  stored.set_skipped(stored.sequence() - 1 - last_event());
   ++emitted_count_;
-  stored.set_sequence(last_event());
+  skipped_ += stored.skipped();
   stored.set_type(event.GetDescriptor()->full_name());
   stored.set_version(SchemaVersion());
   stored.set_protobuf(event.SerializeAsString());
@@ -56,6 +58,8 @@ absl::Status EventSourcedBase::Restore(const actor::v1::StoredState* stored, uin
 bool EventSourcedBase::IsSnapshotDue() const {
   // Only a snapshot can store a change that has no event.
   if (emitted_count_ == 0) return undo_ != nullptr;
+  // An activation replays consecutive events, so a gap must be before the snapshot.
+  if (skipped_ != 0) return true;
   return changes_warning_ || last_event() - snapshot_ >= std::min(Journal().snapshot_every, kMaxSnapshotInterval) ||
          BytesSinceSnapshot() >= kSnapshotAfterBytes;
 }
@@ -81,6 +85,7 @@ void EventSourcedBase::EndTurn(bool keep) {
   DurableActorBase::EndTurn(keep);
   emitted_ = google::protobuf::RepeatedPtrField<actor::v1::Event>();  // Clear would keep the memory
   emitted_count_ = 0;
+  skipped_ = 0;
   emitted_bytes_ = 0;
   invalid_event_ = absl::OkStatus();
 }

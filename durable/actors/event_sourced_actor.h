@@ -38,7 +38,7 @@ class EventSourcedBase : public DurableActorBase {
 
  protected:
   // The sequence number of the latest event; 0 if there is none.
-  uint64_t last_event() const { return last_ + emitted_count_; }
+  uint64_t last_event() const { return last_ + skipped_ + emitted_count_; }
   // Called for each emitted event, after Apply, but not during replay.
   virtual void OnEmitted(const actor::v1::Event&, Context&) {}
 
@@ -63,6 +63,7 @@ class EventSourcedBase : public DurableActorBase {
   // In this turn. CollectChanges takes the events, and leaves their count and size.
   google::protobuf::RepeatedPtrField<actor::v1::Event> emitted_;
   uint64_t emitted_count_ = 0;
+  uint64_t skipped_ = 0;  // as in Event
   size_t emitted_bytes_ = 0;
   bool changes_warning_ = false;
   absl::Status invalid_event_;

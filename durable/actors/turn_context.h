@@ -18,6 +18,7 @@
 #include "absl/time/time.h"
 #include "actor/actor.h"
 #include "cluster/app/messages.h"
+#include "durable/actors/number_gaps.h"
 #include "troupe/actor/v1/actor.pb.h"
 
 namespace troupe {
@@ -59,6 +60,8 @@ struct EventPage {
   uint64_t last = 0;
   // The events up to this one were removed when the actor was deleted.
   uint64_t deleted = 0;
+  // The numbers that a restore or a recovery has passed over.
+  NumberGaps gaps = {};
 };
 
 struct ActorNamePage {
@@ -164,6 +167,7 @@ class TurnContext {
   bool passivates() const { return passivates_; }
 
  private:
+  friend class EventSourcedBase;
   friend class durable::PrivilegedTurn;
   friend class durable::TurnRows;
 

@@ -96,7 +96,7 @@ class FetchProgress {
  private:
   void SkipTo(uint64_t first) {
     if (first <= next()) return;
-    response_.set_skipped(response_.skipped() + MessagesBetween(gaps_, next(), first));
+    response_.set_skipped(response_.skipped() + UsedBetween(gaps_, next(), first));
     response_.set_next(first);
   }
 
@@ -109,7 +109,7 @@ class FetchProgress {
   std::optional<uint64_t> if_cursor_;
   bool cursor_moved_ = false;
   TopicTrie filter_;
-  TopicGaps gaps_;
+  NumberGaps gaps_;
   api::FetchResponse response_;
 };
 

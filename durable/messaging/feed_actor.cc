@@ -17,8 +17,8 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/durable_actor.h"
 #include "durable/actors/json_messages.h"
+#include "durable/actors/number_gaps.h"
 #include "durable/actors/reserved_types.h"
-#include "durable/actors/topic_numbers.h"
 #include "durable/actors/turn_services.h"
 #include "durable/messaging/backing_messages.h"
 

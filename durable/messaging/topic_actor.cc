@@ -290,10 +290,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
   // A message must be appended in the same turn.
   void SkipNumbersUpTo(uint64_t floor) {
     const uint64_t last = LastSequence();
-    if (last >= floor) return;
-    api::TopicInfo::Gap& gap = *mutable_state().add_gaps();
-    gap.set_first(last + 1);
-    gap.set_last(floor);
+    if (last < floor) AddGap(*mutable_state().mutable_gaps(), last + 1, floor);
   }
 
   // The consumer for whose sake the topic must not take `added` more messages, or null.

@@ -5,7 +5,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
-#include "durable/actors/topic_numbers.h"
+#include "durable/actors/number_gaps.h"
 #include "durable/messaging/feed_actor.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
 

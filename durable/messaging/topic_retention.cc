@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "durable/actors/topic_numbers.h"
+#include "durable/actors/number_gaps.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 

@@ -26,7 +26,7 @@ inline constexpr uint32_t kFingerprintVersion = 16;
 inline constexpr uint32_t kNumberComparisonVersion = 16;
 // The cluster map says whether a restore is unfinished, and which cluster a finished one has replaced.
 inline constexpr uint32_t kRestoreGuardVersion = 16;
-// The cluster map has a floor for the numbers of topics and state pools, and a topic stores the gaps in its numbers.
+// The cluster map has a floor for the numbers of actors, topics and state pools, which store the gaps in them.
 inline constexpr uint32_t kNumberFloorVersion = 16;
 // A topic's default limit deletes no unread message, so a topic stores whether a user has chosen its limit.
 inline constexpr uint32_t kKeepUnreadVersion = 16;

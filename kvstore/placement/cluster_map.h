@@ -125,7 +125,7 @@ struct ClusterMap {
   bool restoring = false;         // whether a restore is unfinished, so that applications are turned away
   // The ID of the cluster that this one was restored or recovered from, or empty. Its clients may move to this one.
   std::string origin = {};
-  // Earlier clusters may have used the numbers up to this one, so topics and state pools continue above it. A restore
+  // Earlier clusters may have used the numbers up to this one, so actors, topics and pools continue above it. A restore
   // and a recovery raise it.
   uint64_t number_floor = 0;
 

@@ -144,7 +144,7 @@ absl::Status SetRestoring(ClusterMap& map, bool restoring, const std::string& or
 absl::Status RaiseNumberFloor(ClusterMap& map, uint64_t floor) {
   // The numbers above the floor must not overflow.
   if (floor > uint64_t{1} << 62) return absl::InvalidArgumentError("number_floor is at most 2^62");
-  absl::Status ready = RequireVersion(map.version, kNumberFloorVersion, "raising the numbers of topics and pools");
+  absl::Status ready = RequireVersion(map.version, kNumberFloorVersion, "raising the numbers of actors");
   if (ready.ok()) map.number_floor = std::max(map.number_floor, floor);
   return ready;
 }

@@ -41,6 +41,7 @@ void Routes::SetMap(ClusterMap map) {
   if (!is_ahead) counts_ = ShardCounts{published.founding(), published.size()};
   knows_shards_ = true;
   restoring_ = map_->restoring;
+  number_floor_ = map_->number_floor;
   has_origin_ = !map_->origin.empty();
   ++epoch_;
   lock.Unlock();

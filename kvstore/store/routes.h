@@ -42,6 +42,7 @@ class Routes {
   ClusterMap map() const { return *shared_map(); }
   // As in ClusterMap. Every call of a client reads these, so they avoid the lock.
   bool restoring() const { return restoring_; }
+  uint64_t number_floor() const { return number_floor_; }
   std::string origin() const { return has_origin_ ? shared_map()->origin : std::string(); }
   // A guess until knows_shards(). From then on it only grows.
   ShardMap shard_map() const {
@@ -152,6 +153,7 @@ class Routes {
   std::atomic<ShardCounts> counts_;  // written under the mutex
   std::atomic<bool> knows_shards_ = false;
   std::atomic<bool> restoring_ = false;
+  std::atomic<uint64_t> number_floor_ = 0;
   std::atomic<bool> has_origin_ = false;
   std::function<void(ShardId)> tell_;
   std::atomic<uint64_t> epoch_ = 1;

@@ -15,7 +15,6 @@
 #include "actor/base/random.h"
 #include "kvstore/service/cross_shard.h"
 #include "kvstore/service/router.h"
-#include "kvstore/service/snapshot_keeper.h"
 #include "kvstore/store/task_runner.h"
 
 namespace troupe::txn {

@@ -16,7 +16,6 @@
 
 #include "actor/base/random.h"
 #include "kvstore/service/cross_shard.h"
-#include "kvstore/service/snapshot_keeper.h"
 
 namespace troupe {
 

@@ -4,27 +4,16 @@ import {fromBase64} from './bytes.js';
 import {dataSection, pager} from './data_section.js';
 import {alarming, api, bytes, bytesInUnitsOf, counted, dateTime, figures, h, heading, href, link, mono, number, period,
   quiet, show, table} from './dom.js';
+import {larger, positionOf, sequenceAt} from './gaps.js';
 import {STORED_PACE, listing, pageOf} from './listing.js';
 import {valueBlock, valuePreview} from './value.js';
 
 const RECORDS = 20n;
 
-const larger = (a, b) => (a > b ? a : b);
 const messagingLink = () => h('a', {href: '#messaging'}, 'Messaging');
 
 export const byCursor = (a, b) => Number(BigInt(a.next) - BigInt(b.next));
 export const topicSize = (info) => (info.bytes === undefined ? '–' : bytesInUnitsOf(info.max_bytes, info.bytes));
-
-// Sequence numbers jump after a restore or a recovery. Positions leave those gaps out, so they can be subtracted.
-function positionOf(info, sequence) {
-  const unusedBelow = (gap) => larger(0n, sequence - BigInt(gap.first)) - larger(0n, sequence - BigInt(gap.last) - 1n);
-  return info.gaps.reduce((position, gap) => position - unusedBelow(gap), sequence);
-}
-
-function sequenceAt(info, position) {
-  const size = (gap) => BigInt(gap.last) + 1n - BigInt(gap.first);
-  return info.gaps.reduce((sequence, gap) => (sequence < BigInt(gap.first) ? sequence : sequence + size(gap)), position);
-}
 
 const recordsBetween = (info, begin, end) => larger(0n, positionOf(info, BigInt(end)) - positionOf(info, BigInt(begin)));
 

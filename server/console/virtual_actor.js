@@ -4,6 +4,7 @@ import {callForm} from './call_form.js';
 import {deadLetterActions, deadLetterTable, payload, shortName, undecoded} from './dead_letters.js';
 import {alarming, api, button, bytes, confirmed, dateTime, figures, h, heading, jsonBlock, link, number, period, quiet, show, span,
   statusLine, table, tell} from './dom.js';
+import {larger, positionOf, sequenceAt} from './gaps.js';
 import {PACE, STORED_PACE, poll} from './listing.js';
 import {canManage, canMonitor} from './session.js';
 import {readType} from './virtual.js';
@@ -12,10 +13,14 @@ import {readRun, runView} from './workflow_run.js';
 // The events and dead letters that are shown at once.
 const ROWS = 20;
 
+// The number of the event that is `count` events before the event `sequence`, or else of the oldest that is kept.
+const eventBefore = (journal, sequence, count) =>
+  String(larger(BigInt(journal.first), sequenceAt(journal, positionOf(journal, BigInt(sequence)) - BigInt(count))));
+
 // `eventsFrom` is null for the newest events.
 async function readActor(actor, eventsFrom) {
   const described = await api('virtual/describe', {actor});
-  const from = eventsFrom ?? Math.max(1, Number(described.journal?.last) - ROWS + 1);
+  const from = eventsFrom ?? (described.journal && eventBefore(described.journal, described.journal.last, ROWS - 1));
   const [events, letters, run] = await Promise.all([described.journal && api('virtual/events', {actor, from, page_size: ROWS}),
     described.dead_letters > 0 && api('virtual/dead_letters', {actor, page_size: ROWS}), readRun(described)]);
   return {actor: described, events: events?.events ?? [], letters: letters?.dead_letters ?? [], run};
@@ -71,11 +76,12 @@ function reminders(actor) {
       each.error ? h('span', {class: 'bad'}, `cannot be scheduled: ${each.error}`) : due(each.due_ms), repeats(each)]));
 }
 
-function journalPage({first, last}, events) {
+function journalPage(journal, events) {
+  const {first, last} = journal;
   const [from, to] = [events[0], events.at(-1)].map((entry) => Number(entry?.sequence));
   return [table(['#Number', 'Time', 'Event'], events.map((entry) => [number(entry.sequence), dateTime(entry.time_ms), payload(entry.event)])),
     h('p', {class: 'bar'}, h('span', {class: 'quiet'}, `Events ${number(first)} to ${number(last)} are kept.`),
-      from > Number(first) && button('Older', {'data-events': Math.max(Number(first), from - ROWS)}),
+      from > Number(first) && button('Older', {'data-events': eventBefore(journal, from, ROWS)}),
       to < Number(last) && [button('Newer', {'data-events': to + 1}), button('Newest', {'data-events': 'newest'})])];
 }
 

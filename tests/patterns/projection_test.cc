@@ -3,6 +3,7 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "tests/patterns/test_actors.h"
@@ -112,6 +113,58 @@ TEST(ProjectionTest, FollowsASourceThatIsDeletedAndARebuildLeavesItsEarlierEvent
   EXPECT_EQ(cluster.Ask(kView, GetDigests()).value().by_id().at("again").events(), 5);
   EXPECT_EQ(Rebuild(cluster).rebuild_error(), "");
   ExpectView(cluster, {{"again", 2}});
+}
+
+// The source's events have the numbers 1, 2, 101, 102 and so on, as after a restore.
+class ViewAcrossAGapTest : public ::testing::Test {
+ protected:
+  static actor::v1::Event EventOf(uint64_t sequence) {
+    actor::v1::Event event;
+    event.set_sequence(sequence);
+    event.set_skipped(sequence == 101 ? 98 : 0);
+    return event;
+  }
+  // Reads a journal that has only this event left.
+  void AddPage(uint64_t sequence) {
+    EventPage page{.events = {EventOf(sequence)}, .first = sequence, .last = sequence};
+    AddGap(page.gaps, 3, 100);
+    ViewUpdater updater(type_, stored_);
+    updater.AddPage("tally:a", page);
+    std::move(updater).StoreInto(stored_);
+  }
+  void AddEvents(const std::vector<uint64_t>& sequences) {
+    ViewUpdater updater(type_, stored_);
+    for (const uint64_t sequence : sequences) updater.AddEvent("tally:a", EventOf(sequence));
+    std::move(updater).StoreInto(stored_);
+  }
+
+  const ViewType type_{Digest::default_instance(),
+                       [](google::protobuf::Message&, const std::string&, const actor::v1::Event&) { return true; }};
+  internal::v1::ProjectedView stored_;
+};
+
+TEST_F(ViewAcrossAGapTest, TheGapIsNoMissingEvent) {
+  AddEvents({1, 101});
+  EXPECT_EQ(stored_.sources(0).offset(), 1);
+  AddEvents({2, 101, 102});
+  EXPECT_EQ(stored_.sources(0).offset(), 102);
+}
+
+TEST_F(ViewAcrossAGapTest, TheGapIsNoTruncatedEvent) {
+  AddEvents({1, 2});
+  AddPage(101);
+  EXPECT_EQ(stored_.error(), "");
+  EXPECT_EQ(stored_.sources(0).offset(), 101);
+
+  stored_.Clear();
+  AddPage(101);
+  EXPECT_THAT(stored_.error(), HasSubstr("events 1 to 2 of tally:a were truncated"));
+
+  stored_.Clear();
+  stored_.set_allow_truncated(true);
+  AddPage(102);
+  EXPECT_EQ(stored_.truncated_events(), 3);
+  EXPECT_EQ(stored_.sources(0).offset(), 102);
 }
 
 TEST(ProjectionTest, ARebuildThatMeetsTruncatedEventsKeepsTheOldView) {

@@ -63,7 +63,7 @@ absl::StatusOr<uint64_t> RaiseRevisions(CommandCall call, const BackupManifest& 
   return raised;
 }
 
-// Topics and state pools count for themselves, and read from the cluster map where to continue.
+// Actors, topics and state pools count for themselves, and read from the cluster map where to continue.
 absl::Status RaiseNumberFloor(CommandCall call, const KvApi::ClusterStatus& cluster, uint64_t floor,
                               Patience& patience) {
   if (cluster.cluster_version < kNumberFloorVersion) return absl::OkStatus();
@@ -299,7 +299,7 @@ Command DefineRestore() {
           "for --timeout (default 30s), and then fails without having written anything.\n\n"
           "What is restored:\n"
           "  keys       Each keeps its version, and gets the TTL that it had left at the time of the backup.\n"
-          "             New versions, and the numbers of topics and pools, jump above all earlier ones.\n"
+          "             New versions, and the numbers of messages and events, jump above all earlier ones.\n"
           "  users      Users, roles and tokens are restored first.\n"
           "  keyspaces  An etcd keyspace opens once it is complete, and its watchers must list again.\n"
           "             If the cluster has a keyspace of the same name, add --skip-keyspaces to keep the\n"

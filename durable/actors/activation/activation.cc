@@ -69,6 +69,7 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
 void Activation::AdvanceQueues(const ActorTime& now, const ActorConditions& conditions, Output& output) {
   const DiskShortage& shortage = conditions.shortage;
   record_.set_shortage(shortage);
+  record_.set_number_floor(conditions.number_floor);
   inbox_.AdvancePage();
   for (pb::QueuedMessage& outcome : outbox_.requests().Advance(now)) {
     // A request's timeout must not pass a reminder that was due before it.

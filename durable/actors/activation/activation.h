@@ -35,6 +35,7 @@ struct ActorConditions {
   bool backlogged = false;          // other actors of its type have waited longer for a place
   bool deposed = false;             // the shard has another owner by now
   std::string_view congested = {};  // see Outbox::congested
+  uint64_t number_floor = 0;        // as in ClusterMap
 };
 
 // Where the next message of an inbox is on its way to a handler.

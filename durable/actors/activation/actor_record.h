@@ -60,6 +60,10 @@ class ActorRecord {
   // Gives a message for the actor `target` its ID, unless it has one.
   void AssignId(pb::QueuedMessage& message, const std::string& target);
 
+  // As in ClusterMap.
+  uint64_t number_floor() const { return number_floor_; }
+  void set_number_floor(uint64_t floor) { number_floor_ = floor; }
+
   const DiskShortage& shortage() const { return shortage_; }
   void set_shortage(const DiskShortage& shortage) { shortage_ = shortage; }
   // To be called before a change. Gives the error for its caller if the disks have no space for it.
@@ -109,6 +113,7 @@ class ActorRecord {
   TypeStats& stats_;
   pb::ActorHead head_;
   CommitQueue commits_;
+  uint64_t number_floor_ = 0;
   DiskShortage shortage_;
   std::map<std::string, Fetched> fetched_;
   std::vector<RowRead> reads_;

@@ -3,6 +3,7 @@
 #include "cluster/app/call_error.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/activation/request_outcomes.h"
+#include "durable/actors/number_gaps.h"
 
 namespace troupe::durable {
 namespace {
@@ -111,7 +112,7 @@ void Deletion::OnDeadLetters(std::vector<std::string> keys) {
 void Deletion::PurgeJournal() {
   while (!blocks_calls() && IsPurging(record_.head().journal()) && !record_.commits().full()) {
     pb::ActorJournal& journal = *record_.mutable_head().mutable_journal();
-    journal.set_purged(journal.purged() + 1);
+    journal.set_purged(SequenceAfter(journal.gaps(), journal.purged()));
     record_.Delete(record_.keys().Event(journal.purged()));
   }
 }

@@ -86,6 +86,11 @@ bool Inbox::full() const {
 
 void Inbox::Push(pb::QueuedMessage message) {
   record_.AssignId(message, record_.name());
+  // Operators name a message by its number, when they skip it or replay it as a dead letter.
+  if (queue_.status().last() < record_.number_floor()) {
+    overflow_.NoteGap(queue_.status().last() + 1, record_.number_floor());
+    queue_.mutable_status().set_last(record_.number_floor());
+  }
   // While the overflow has messages, a new one must follow them even if memory has space, or it would run before them.
   if (!overflow_.empty() || queue_.full()) {
     overflow_.Push(std::move(message));

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/number_gaps.h"
 
 namespace troupe::durable {
 namespace {
@@ -17,6 +18,15 @@ constexpr uint64_t kLastTickRow = 0;
 uint64_t TickKeyOf(const std::string& reminder) { return XXH3_64bits(reminder.data(), reminder.size()); }
 
 }  // namespace
+
+uint64_t InboxOverflow::first() const {
+  const NumberGaps& gaps = stored().gaps();
+  return SequenceAt(gaps, PositionOf(gaps, queue_.status().last() + 1) - stored().messages());
+}
+
+void InboxOverflow::NoteGap(uint64_t first, uint64_t last) {
+  if (!empty()) AddGap(*record_.mutable_head().mutable_overflow()->mutable_gaps(), first, last);
+}
 
 void InboxOverflow::Push(pb::QueuedMessage message) {
   message.mutable_call()->clear_tracestate();  // it is not stored
@@ -65,7 +75,8 @@ std::optional<PageRead> InboxOverflow::NextPage(uint64_t committed) {
   const size_t half = (record_.settings().queue_limit + 1) / 2;
   if (queue_.items().size() >= half || queue_.bytes() >= kMaxQueueBytes / 2) return std::nullopt;
   reading_ = true;
-  return PageRead{record_.keys().InboxPrefix(), first(), std::min<size_t>(half, committed - first() + 1)};
+  const uint64_t on_disk = UsedBetween(stored().gaps(), first(), committed + 1);
+  return PageRead{record_.keys().InboxPrefix(), first(), std::min<size_t>(half, on_disk)};
 }
 
 absl::Status InboxOverflow::OnPage(std::vector<pb::QueuedMessage> messages) {
@@ -75,7 +86,8 @@ absl::Status InboxOverflow::OnPage(std::vector<pb::QueuedMessage> messages) {
   if (messages.empty() || messages.size() > stored().messages()) return mismatch();
   uint64_t next = first();
   for (const pb::QueuedMessage& message : messages) {
-    if (message.sequence() != next++) return mismatch();
+    if (message.sequence() != next) return mismatch();
+    next = SequenceAfter(stored().gaps(), next);
     if (message.reminder().empty() || message.sequence() > Indexed(kLastTickRow)) continue;
     // All rows are read at once.
     record_.Fetch(fetched_.emplace_back(record_.keys().Tick(message.reminder())), record_.commits().version());

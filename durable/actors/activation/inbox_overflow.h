@@ -22,8 +22,10 @@ class InboxOverflow {
 
   bool empty() const { return stored().messages() == 0; }
   // The sequence number of its oldest message.
-  uint64_t first() const { return queue_.status().last() + 1 - stored().messages(); }
+  uint64_t first() const;
   void Push(pb::QueuedMessage message);
+  // The inbox passes over these numbers for its next message.
+  void NoteGap(uint64_t first, uint64_t last);
 
   // Knows only the ticks in the head, which include those of all repeating reminders.
   bool HasTick(const std::string& reminder) const;

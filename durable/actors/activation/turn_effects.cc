@@ -9,6 +9,7 @@
 #include "durable/actors/activation/deletion.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/activation/reminders.h"
+#include "durable/actors/number_gaps.h"
 #include "durable/actors/rows/journal_rows.h"
 
 namespace troupe::durable {
@@ -132,7 +133,8 @@ void TurnEffects::ApplyEvents(pb::TurnResult& turn) {
   if (turn.events().empty() && (!turn.has_state() || record_.head().journal().last() == 0)) return;
   pb::ActorJournal& journal = *record_.mutable_head().mutable_journal();
   for (actor::v1::Event& event : *turn.mutable_events()) {
-    journal.set_last(journal.last() + 1);
+    if (event.skipped() != 0) AddGap(*journal.mutable_gaps(), journal.last() + 1, journal.last() + event.skipped());
+    journal.set_last(journal.last() + event.skipped() + 1);
     event.set_sequence(journal.last());
   }
   for (JournalRow& row : EncodeJournalRows(turn.events(), MaxEventsInRow(record_.name()))) {
@@ -144,10 +146,10 @@ void TurnEffects::ApplyEvents(pb::TurnResult& turn) {
   }
   journal.set_snapshot(journal.last());
   events_ = {};
-  if (turn.keep_events() == 0 || turn.keep_events() >= journal.last()) return;
-  const uint64_t through = std::min(journal.last() - turn.keep_events(), journal.truncated() + kMaxTruncatedEvents);
-  while (journal.truncated() < through) {
-    journal.set_truncated(journal.truncated() + 1);
+  const uint64_t stored = UsedBetween(journal.gaps(), journal.truncated() + 1, journal.last() + 1);
+  if (turn.keep_events() == 0 || turn.keep_events() >= stored) return;
+  for (uint64_t surplus = std::min(stored - turn.keep_events(), kMaxTruncatedEvents); surplus > 0; --surplus) {
+    journal.set_truncated(FirstEvent(journal));
     record_.Delete(record_.keys().Event(journal.truncated()));
   }
 }

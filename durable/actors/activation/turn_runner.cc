@@ -10,6 +10,7 @@
 #include "cluster/app/call_error.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/activation/reminders.h"
+#include "durable/actors/reserved_types.h"
 
 namespace troupe::durable {
 namespace {
@@ -212,6 +213,10 @@ void TurnRunner::DescribeState(pb::TurnBatch& wire) {
   if (wire.has_rows()) wire.clear_start_counted();
   wire.set_version(record_.commits().version());
   wire.set_schema_version(head.state().version());
+  // A topic's journal has no gaps, because its index needs consecutive positions. It maps them to numbers itself.
+  if (record_.number_floor() != 0 && TypeOfActor(record_.name()) != kTopicActorType) {
+    wire.set_event_floor(record_.number_floor());
+  }
   // A host needs the state unless its instance has it already. So the state is sent when no instance has it, and also
   // when the batch is likely to go to another host. A host that misses it replies with `needs_load`, at the cost of a
   // round trip.

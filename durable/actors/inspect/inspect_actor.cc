@@ -34,9 +34,10 @@ void DescribeHead(const pb::ActorHead& head, api::DescribeActorResponse& respons
   }
   if (head.journal().last() > head.journal().deleted()) {
     api::JournalInfo& journal = *response.mutable_journal();
-    journal.set_first(head.journal().truncated() + 1);
+    journal.set_first(FirstEvent(head.journal()));
     journal.set_last(head.journal().last());
     journal.set_snapshot(head.journal().snapshot());
+    *journal.mutable_gaps() = head.journal().gaps();
   }
   response.set_dead_letters(head.dead_letters());
   response.set_suspended(head.suspension().error());

@@ -112,6 +112,7 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   const OwnerSettings& settings = table_.settings();
   const bool backlogged = durable && actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open();
   ActorConditions conditions{shortage_, hosts, backlogged, !*leads_};
+  conditions.number_floor = env_.router.routes().number_floor();
   // One subject with a full inbox must not make a topic refuse appends. A feed pauses by its type's backlog instead.
   if (!congestion_.empty() && !IsReservedActorType(type)) {
     conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());

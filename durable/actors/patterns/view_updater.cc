@@ -22,7 +22,7 @@ ViewUpdater::ViewUpdater(const ViewType& type, const internal::v1::ProjectedView
 void ViewUpdater::AddEvent(const std::string& source, const actor::v1::Event& event) {
   if (!error_.empty()) return;
   Source& found = FindOrAdd(source);
-  if (event.sequence() == found.offset() + 1) {
+  if (event.sequence() == found.offset() + event.skipped() + 1) {
     Apply(found, event);
   } else if (event.sequence() > found.offset()) {
     found.set_behind(true);
@@ -33,14 +33,15 @@ void ViewUpdater::AddPage(const std::string& source, const EventPage& page) {
   if (!error_.empty()) return;
   Source& found = FindOrAdd(source);
   found.set_offset(std::max(found.offset(), page.deleted));
-  if (page.first > found.offset() + 1) {
+  if (const uint64_t missed = UsedBetween(page.gaps, found.offset() + 1, page.first); missed > 0) {
+    const uint64_t last_missed = SequenceAt(page.gaps, PositionOf(page.gaps, page.first) - 1);
     if (!updated_.allow_truncated()) {
-      error_ = absl::StrCat("events ", found.offset() + 1, " to ", page.first - 1, " of ", source,
+      error_ = absl::StrCat("events ", SequenceAfter(page.gaps, found.offset()), " to ", last_missed, " of ", source,
                             " were truncated; to do without them, send RebuildProjection with allow_truncated");
       return;
     }
-    updated_.set_truncated_events(updated_.truncated_events() + page.first - 1 - found.offset());
-    found.set_offset(page.first - 1);
+    updated_.set_truncated_events(updated_.truncated_events() + missed);
+    found.set_offset(last_missed);
   }
   for (const actor::v1::Event& event : page.events) AddEvent(source, event);
   found.set_behind(found.offset() < page.last);

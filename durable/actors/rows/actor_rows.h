@@ -33,6 +33,7 @@
 #include <string_view>
 
 #include "actor/base/time.h"
+#include "durable/actors/number_gaps.h"
 #include "troupe/internal/v1/actor_rows.pb.h"
 
 namespace troupe::durable {
@@ -109,6 +110,10 @@ inline bool IsRevocableTick(const pb::QueuedMessage& message) {
 }
 // Whether an actor that deletes itself loses the message.
 inline bool EndsWithActor(const pb::QueuedMessage& message) { return IsRevocableTick(message) || message.response(); }
+// The oldest event that is kept, or the number after the last event if none is.
+inline uint64_t FirstEvent(const pb::ActorJournal& journal) {
+  return SequenceAfter(journal.gaps(), journal.truncated());
+}
 inline bool IsPurging(const pb::ActorJournal& journal) { return journal.purged() < journal.deleted(); }
 // Whether the inbox refuses further messages from other actors.
 bool IsFlooded(const pb::ActorHead& head, size_t queue_limit, bool for_response = false);

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "cluster/app/virtual_calls.h"
+#include "durable/actors/number_gaps.h"
 #include "durable/actors/reserved_types.h"
-#include "durable/actors/topic_numbers.h"
 #include "kvstore/keyspace/slots.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
 #include "troupe/messaging/v1/durable_topics.pb.h"

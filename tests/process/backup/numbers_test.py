@@ -2,6 +2,7 @@
 
 import itertools
 import json
+import os
 import shutil
 import subprocess
 
@@ -9,11 +10,13 @@ import claims
 import etcd_api
 import grpc
 import node
-from actor_backups import ask
+from actor_backups import ActorBackupCase, ask
 from fencing_test import acquire, grant
 from keyspace_backups import KeyspaceCase
 
 from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
+
+ORDERS = os.path.join(node.RUNFILES, "apps/examples/orders")
 
 
 def topics(at: node.Node) -> durable_topics_pb2_grpc.DurableTopicServiceStub:
@@ -145,6 +148,41 @@ class NumbersTest(KeyspaceCase):
         target = self.restore("target")
         update_pool(target)
         self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, update_pool, target, held)
+
+
+class EventNumbersTest(ActorBackupCase):
+    def start_shop(self, name: str) -> node.Node:
+        return self.start_node("--shards=2", name=name, program=ORDERS)
+
+    def sell(self, at: node.Node, order: str, sold: int) -> list[int]:
+        """Sells one unit, and returns the numbers of all events of the stock."""
+        self.troupe(at, "ask", order, "PlaceOrder", '{"item":"tea","quantity":1,"cents":1,"address":"home"}')
+        node.wait_until("the sale is projected", lambda: self.sold(at) == sold)
+        events = self.troupe(at, "-o", "json", "actor", "events", "stock:tea").splitlines()
+        return [int(json.loads(event)["sequence"]) for event in events]
+
+    def sold(self, at: node.Node) -> int:
+        return json.loads(self.troupe(at, "ask", "sales:all", "GetSales")).get("sold", {}).get("tea", 0)
+
+    def test_new_events_get_new_numbers_and_reach_their_projection(self) -> None:
+        source = self.start_shop("source")
+        self.troupe(source, "ask", "stock:tea", "Restock", '{"quantity":9}')
+        self.assertEqual(self.sell(source, "order:1", sold=1), [1, 2, 3])
+        self.troupe(source, "backup", self.backup)
+        highest = self.sell(source, "order:2", sold=2)[-1]
+        for name in "r1", "r2":
+            target = self.start_shop(name)
+            self.troupe(target, "restore", self.backup)
+            *restored, reserved, sold = self.sell(target, "order:3", sold=2)
+            self.assertEqual((restored, sold), ([1, 2, 3], reserved + 1))
+            self.assertGreater(reserved, highest)
+            highest = sold
+
+        self.troupe(target, "ask", "sales:all", "RebuildProjection")
+        status = ("ask", "sales:all", "GetProjectionStatus")
+        node.wait_until("the view is rebuilt", lambda: not json.loads(self.troupe(target, *status)).get("rebuilding"))
+        self.assertFalse(json.loads(self.troupe(target, *status)).get("rebuild_error"))
+        self.assertEqual(self.sold(target), 2)
 
 
 if __name__ == "__main__":

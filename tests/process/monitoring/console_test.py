@@ -364,10 +364,12 @@ class JournalTest(BrowserCase):
         self.start_browser()
         described = virtual_pb2.DescribeActorResponse(
             open_requests=3,
-            durable=True, inbox={}, outbox={"size": 2, "oldest_age_ms": 61_000}, journal={"first": 3, "last": 50},
+            durable=True, inbox={}, outbox={"size": 2, "oldest_age_ms": 61_000},
+            journal={"first": 3, "last": 1050, "gaps": [{"first": 41, "last": 1040}]},
             reminders=[{"name": "a"}, {"name": "b", "interval_ms": 90_000}, {"name": "c", "cron": "0 0 * * *", "zone": "UTC"}])
         journal = virtual_pb2.ReadEventsResponse(events=[
-            {"sequence": i, "event": {"type": "cart.v1.Added", "size_bytes": 2, "json": '{"item":%d}' % i if i > 3 else ""}}
+            {"sequence": i if i <= 40 else i + 1000,
+             "event": {"type": "cart.v1.Added", "size_bytes": 2, "json": '{"item":%d}' % i if i > 3 else ""}}
             for i in range(3, 51)])
         self.open("virtual")
         self.browser.execute_script(FAKE_JOURNAL, *(

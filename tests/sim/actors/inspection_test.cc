@@ -167,6 +167,26 @@ class InspectionTest : public ::testing::Test {
     return json;
   }
 
+  std::vector<uint64_t> EventNumbers(const std::string& name, uint64_t from = 0) {
+    const api::ReadEventsResponse page = Events(name, from).value();
+    std::vector<uint64_t> numbers;
+    for (const api::ReadEventsResponse::Entry& entry : page.events()) numbers.push_back(entry.sequence());
+    return numbers;
+  }
+  // Up to 1,000, including those that wait for their purge.
+  size_t EventRows(const std::string& name) {
+    Router& router = cluster_.node("n1")->kv().router();
+    const ScanShard scan = durable::ScanOfActorRows(durable::ActorKeys(name).EventPrefix(), std::nullopt, 1000);
+    return Await<ScanResult>([&](auto done) { router.ScanByTag(scan, kCallTimeout).Then(std::move(done)); })
+        .value()
+        .entries.size();
+  }
+  bool Delete(const std::string& name) {
+    api::DeleteActorRequest request;
+    request.set_actor(name);
+    return Call(&ActorInspector::DeleteActor, request).value().deleted();
+  }
+
   DiarySettings settings_;
   App app_;
   sim::SimCluster cluster_{1};
@@ -273,22 +293,12 @@ TEST_F(InspectionTest, ADeletedJournalIsHiddenAtOnceAndPurgedThroughAFailover) {
   }
   const api::DescribeActorResponse before = Describe("diary:a").value();
   ASSERT_EQ(before.journal().last(), 2000);
-  const auto rows = [&] {
-    Router& router = cluster_.node("n1")->kv().router();
-    const ScanShard scan = durable::ScanOfActorRows(durable::ActorKeys("diary:a").EventPrefix(), std::nullopt, 1000);
-    const auto shard = static_cast<ShardId>(before.shard());
-    return Await<ScanResult>([&](auto done) { router.Scan(shard, scan, kCallTimeout).Then(std::move(done)); })
-        .value()
-        .entries.size();
-  };
-  api::DeleteActorRequest request;
-  request.set_actor("diary:a");
-  ASSERT_TRUE(Call(&ActorInspector::DeleteActor, request).value().deleted());
+  ASSERT_TRUE(Delete("diary:a"));
   EXPECT_THAT(Events("diary:a").value().events(), IsEmpty());
   cluster_.Kill(before.owner());
   cluster_.Start(before.owner());
   RunFor(absl::Seconds(20));
-  EXPECT_EQ(rows(), 0);
+  EXPECT_EQ(EventRows("diary:a"), 0);
   EXPECT_FALSE(Describe("diary:a").value().has_journal());
 
   // The numbers go on, also after the receipts have expired.
@@ -296,6 +306,38 @@ TEST_F(InspectionTest, ADeletedJournalIsHiddenAtOnceAndPurgedThroughAFailover) {
   Write("diary:a", {"1", "2"});
   EXPECT_EQ(Events("diary:a").value().events(0).sequence(), 2001);
   EXPECT_EQ(Describe("diary:a").value().state().json(), R"({"notes":2})");
+}
+
+TEST_F(InspectionTest, AJournalWithGapsIsReplayedTruncatedAndPurged) {
+  constexpr uint64_t kFirstFloor = uint64_t{1} << 40;
+  constexpr uint64_t kSecondFloor = uint64_t{1} << 41;
+  settings_.keep_events = 4;
+  StartCluster();
+  Write("diary:a", {"1", "2"});
+  ASSERT_EQ(cluster_.RaiseNumberFloor(kFirstFloor), absl::OkStatus());
+  Write("diary:a", {"3", "4"});
+  Write("diary:new", {"1"});
+  EXPECT_THAT(EventNumbers("diary:a"), ElementsAre(1, 2, kFirstFloor + 1, kFirstFloor + 2));
+  EXPECT_THAT(EventNumbers("diary:a", /*from=*/100), ElementsAre(kFirstFloor + 1, kFirstFloor + 2));
+  EXPECT_EQ(Describe("diary:new").value().journal().first(), kFirstFloor + 1);
+
+  for (const char* host : {"n2", "n3"}) {
+    cluster_.Kill(host);
+    cluster_.Start(host);
+    RunFor(absl::Seconds(20));
+  }
+  ASSERT_EQ(cluster_.RaiseNumberFloor(kSecondFloor), absl::OkStatus());
+  Write("diary:a", {"5", "6", "7"});
+  EXPECT_THAT(EventNumbers("diary:a"),
+              ElementsAre(kFirstFloor + 2, kSecondFloor + 1, kSecondFloor + 2, kSecondFloor + 3));
+  EXPECT_EQ(EventRows("diary:a"), 4);
+  EXPECT_EQ(Describe("diary:a").value().state().json(), R"({"notes":7})");
+
+  ASSERT_TRUE(Delete("diary:a"));
+  RunFor(absl::Seconds(1));
+  EXPECT_EQ(EventRows("diary:a"), 0);
+  Write("diary:a", {"1"});
+  EXPECT_THAT(EventNumbers("diary:a"), ElementsAre(kSecondFloor + 4));
 }
 
 TEST_F(InspectionTest, ABuiltInTypeStaysListedWithoutItsNodes) {
@@ -379,6 +421,26 @@ TEST_F(InspectionTest, DeadLettersAreListedDiscardedAndReplayedInOrder) {
   RunFor(absl::Seconds(1));
   EXPECT_THAT(JsonOf(Events("diary:a").value()), ElementsAre(R"({"text":"4"})", R"({"text":"1"})", R"({"text":"3"})"));
   EXPECT_THAT(Letters("diary:a").value().dead_letters(), IsEmpty());
+}
+
+TEST_F(InspectionTest, ADeadLetterAfterARestoreHasANumberThatNoEarlierClusterHasUsed) {
+  constexpr uint64_t kFloor = uint64_t{1} << 40;
+  settings_.rejects_notes = true;
+  StartCluster();
+  ASSERT_EQ(Tell("diary:a", NoteOf("old")), absl::OkStatus());
+  ASSERT_EQ(cluster_.RaiseNumberFloor(kFloor), absl::OkStatus());
+  ASSERT_EQ(Tell("diary:a", NoteOf("new")), absl::OkStatus());
+  RunFor(2 * kAllAttempts);
+  const api::ListDeadLettersResponse letters = Letters("diary:a").value();
+  ASSERT_EQ(letters.dead_letters_size(), 2);
+  EXPECT_EQ(letters.dead_letters(1).number(), kFloor + 1);
+  EXPECT_EQ(Replay("diary:a", letters.dead_letters(0).number() + 1, /*discard=*/true).status().code(),
+            StatusCode::kNotFound);
+
+  settings_.rejects_notes = false;
+  EXPECT_EQ(Replay("diary:a", 0, /*discard=*/false).value().count(), 2);
+  RunFor(absl::Seconds(1));
+  EXPECT_THAT(JsonOf(Events("diary:a").value()), ElementsAre(R"({"text":"old"})", R"({"text":"new"})"));
 }
 
 TEST_F(InspectionTest, AMalformedNameOrAnUnknownTypeIsRejected) {

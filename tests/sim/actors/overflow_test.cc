@@ -89,6 +89,25 @@ TEST_F(OverflowTest, MessagesTicksAndAsksKeepTheirOrderThroughARestart) {
   EXPECT_FALSE(Head("probe:b").has_overflow());
 }
 
+TEST_F(OverflowTest, MessagesKeepTheirOrderWhenARestoreLeavesGapsInTheirNumbers) {
+  constexpr uint64_t kFloor = uint64_t{1} << 40;
+  Block("probe:b");
+  std::vector<std::string> expected;
+  for (const uint64_t floor : {uint64_t{0}, kFloor, 2 * kFloor}) {
+    ASSERT_EQ(cluster_.RaiseNumberFloor(floor), absl::OkStatus());
+    std::string act;
+    for (int i = 0; i < 7; ++i) {
+      act += Sends("probe:b", 1, "append: '" + expected.emplace_back(StrCat(expected.size())) + "'");
+    }
+    ActAndDeliver(StrCat("probe:a", floor), act);
+  }
+  EXPECT_EQ(Head("probe:b").inbox().last(), 2 * kFloor + 7);
+  EXPECT_EQ(Head("probe:b").overflow().gaps_size(), 2);
+  Restart();
+  Drain();
+  EXPECT_EQ(Read("probe:b"), absl::StrJoin(expected, ","));
+}
+
 TEST_F(OverflowTest, CongestionReachesTheClientsOfHeavySendersAndEndsWithItsCause) {
   Block("probe:c");
   const std::string through_b = Sends("probe:b", kLimit, Sends("probe:c", 2));

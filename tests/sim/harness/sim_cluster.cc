@@ -167,6 +167,16 @@ int SimCluster::NodesMayFail(const std::string& node) {
   return answer->ok() ? static_cast<int>((*answer)->nodes_may_fail()) : -1;
 }
 
+absl::Status SimCluster::RaiseNumberFloor(uint64_t floor) {
+  cluster::v1::ConfigurePlacementRequest request;
+  request.set_number_floor(floor);
+  absl::Status status = absl::DeadlineExceededError("no answer");
+  ReadyNode("n1").placement_service().ConfigurePlacement(request, kRequestTimeout,
+                                                         [&](const auto& response) { status = response.status(); });
+  simulator().RunFor(kRequestTimeout + absl::Seconds(1));
+  return status;
+}
+
 std::vector<Operation> SimCluster::Run(const Plan& plan) {
   if (ClustersStartSplit() && disks().empty()) Start("n1");
   const Instant start = simulator().Now();

@@ -71,6 +71,8 @@ class SimCluster : public SimMachines {
   int snapshots(const std::string& name);
   // How many nodes may fail, as `node` says; runs until it has answered.
   int NodesMayFail(const std::string& node);
+  // Does to the numbers of actors what a restore does, and runs until all nodes have heard of it.
+  absl::Status RaiseNumberFloor(uint64_t floor);
 
   // Splits. `shards` stays the founding count. The checks of split_checker.h run until all have finished.
   // Returns at once, and repeats the order through any ready node until the cluster has it.

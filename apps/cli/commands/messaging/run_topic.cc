@@ -15,7 +15,7 @@
 #include "apps/cli/commands/messaging_input.h"
 #include "apps/cli/commands/placement_output.h"
 #include "clients/cpp/messaging/messaging_client.h"
-#include "durable/actors/topic_numbers.h"
+#include "durable/actors/number_gaps.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 #include "troupe/messaging/v1/durable_topics.pb.h"
@@ -27,12 +27,12 @@ using messaging::v1::TopicInfo;
 
 // The stored messages with this sequence number or a higher one.
 uint64_t MessagesFrom(const TopicInfo& topic, uint64_t sequence) {
-  return MessagesBetween(topic.gaps(), std::max(sequence, topic.first()), topic.last() + 1);
+  return UsedBetween(topic.gaps(), std::max(sequence, topic.first()), topic.last() + 1);
 }
 
 // The messages from the consumer's cursor on that retention has deleted.
 uint64_t LostMessages(const TopicInfo& topic, const TopicInfo::Consumer& consumer) {
-  return MessagesBetween(topic.gaps(), consumer.next(), topic.first());
+  return UsedBetween(topic.gaps(), consumer.next(), topic.first());
 }
 
 std::string FeedJson(const TopicInfo::Feed& feed) {

@@ -1609,24 +1609,79 @@ func (x *StoredState) GetProtobuf() []byte {
 	return nil
 }
 
+// Sequence numbers that a restore or a recovery has passed over, because the earlier cluster may have used them.
+type NumberGap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NumberGap) Reset() {
+	*x = NumberGap{}
+	mi := &file_troupe_actor_v1_actor_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NumberGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NumberGap) ProtoMessage() {}
+
+func (x *NumberGap) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_actor_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NumberGap.ProtoReflect.Descriptor instead.
+func (*NumberGap) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_actor_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *NumberGap) GetFirst() uint64 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *NumberGap) GetLast() uint64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
 // One entry in the journal of an event-sourced actor.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Counts the actor's events from 1, without gaps.
+	// Counts the actor's events from 1. It jumps ahead after a restore or a recovery.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The full protobuf name, and the actor's schema version.
 	Type     string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
 	Version  uint32 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	Protobuf []byte `protobuf:"bytes,4,opt,name=protobuf,proto3" json:"protobuf,omitempty"`
 	// Milliseconds since 1970, by the owner's wall clock.
-	TimeMs        int64 `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	TimeMs int64 `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// How many numbers just before this one were passed over by such a jump.
+	Skipped       uint64 `protobuf:"varint,6,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_troupe_actor_v1_actor_proto_msgTypes[17]
+	mi := &file_troupe_actor_v1_actor_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1693,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_actor_proto_msgTypes[17]
+	mi := &file_troupe_actor_v1_actor_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1706,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_actor_proto_rawDescGZIP(), []int{17}
+	return file_troupe_actor_v1_actor_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Event) GetSequence() uint64 {
@@ -1689,6 +1744,13 @@ func (x *Event) GetTimeMs() int64 {
 	return 0
 }
 
+func (x *Event) GetSkipped() uint64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
 type ServerFrame_Failure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A gRPC status code and its message.
@@ -1701,7 +1763,7 @@ type ServerFrame_Failure struct {
 
 func (x *ServerFrame_Failure) Reset() {
 	*x = ServerFrame_Failure{}
-	mi := &file_troupe_actor_v1_actor_proto_msgTypes[18]
+	mi := &file_troupe_actor_v1_actor_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1775,7 @@ func (x *ServerFrame_Failure) String() string {
 func (*ServerFrame_Failure) ProtoMessage() {}
 
 func (x *ServerFrame_Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_actor_proto_msgTypes[18]
+	mi := &file_troupe_actor_v1_actor_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,13 +1947,17 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\vStoredState\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x1a\n" +
-	"\bprotobuf\x18\x03 \x01(\fR\bprotobuf\"\x86\x01\n" +
+	"\bprotobuf\x18\x03 \x01(\fR\bprotobuf\"5\n" +
+	"\tNumberGap\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\"\xa0\x01\n" +
 	"\x05Event\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\rR\aversion\x12\x1a\n" +
 	"\bprotobuf\x18\x04 \x01(\fR\bprotobuf\x12\x17\n" +
-	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs*\x92\x01\n" +
+	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\x12\x18\n" +
+	"\askipped\x18\x06 \x01(\x04R\askipped*\x92\x01\n" +
 	"\n" +
 	"ActorState\x12\x1b\n" +
 	"\x17ACTOR_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
@@ -1920,7 +1986,7 @@ func file_troupe_actor_v1_actor_proto_rawDescGZIP() []byte {
 }
 
 var file_troupe_actor_v1_actor_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_troupe_actor_v1_actor_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_troupe_actor_v1_actor_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_troupe_actor_v1_actor_proto_goTypes = []any{
 	(ActorState)(0),             // 0: troupe.actor.v1.ActorState
 	(CallError_Reason)(0),       // 1: troupe.actor.v1.CallError.Reason
@@ -1942,8 +2008,9 @@ var file_troupe_actor_v1_actor_proto_goTypes = []any{
 	(*ServerFrame)(nil),         // 17: troupe.actor.v1.ServerFrame
 	(*Response)(nil),            // 18: troupe.actor.v1.Response
 	(*StoredState)(nil),         // 19: troupe.actor.v1.StoredState
-	(*Event)(nil),               // 20: troupe.actor.v1.Event
-	(*ServerFrame_Failure)(nil), // 21: troupe.actor.v1.ServerFrame.Failure
+	(*NumberGap)(nil),           // 20: troupe.actor.v1.NumberGap
+	(*Event)(nil),               // 21: troupe.actor.v1.Event
+	(*ServerFrame_Failure)(nil), // 22: troupe.actor.v1.ServerFrame.Failure
 }
 var file_troupe_actor_v1_actor_proto_depIdxs = []int32{
 	0,  // 0: troupe.actor.v1.ActorInfo.state:type_name -> troupe.actor.v1.ActorState
@@ -1959,7 +2026,7 @@ var file_troupe_actor_v1_actor_proto_depIdxs = []int32{
 	17, // 10: troupe.actor.v1.ServerFrames.frames:type_name -> troupe.actor.v1.ServerFrame
 	11, // 11: troupe.actor.v1.ServerFrame.reply:type_name -> troupe.actor.v1.Reply
 	12, // 12: troupe.actor.v1.ServerFrame.accepted:type_name -> troupe.actor.v1.Accepted
-	21, // 13: troupe.actor.v1.ServerFrame.failure:type_name -> troupe.actor.v1.ServerFrame.Failure
+	22, // 13: troupe.actor.v1.ServerFrame.failure:type_name -> troupe.actor.v1.ServerFrame.Failure
 	11, // 14: troupe.actor.v1.Response.reply:type_name -> troupe.actor.v1.Reply
 	13, // 15: troupe.actor.v1.ServerFrame.Failure.error:type_name -> troupe.actor.v1.CallError
 	5,  // 16: troupe.actor.v1.ActorService.ListActors:input_type -> troupe.actor.v1.ListActorsRequest
@@ -2008,7 +2075,7 @@ func file_troupe_actor_v1_actor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_actor_v1_actor_proto_rawDesc), len(file_troupe_actor_v1_actor_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

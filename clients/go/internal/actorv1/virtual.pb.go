@@ -825,7 +825,9 @@ type JournalInfo struct {
 	First uint64 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
 	Last  uint64 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
 	// The last event that the stored state includes.
-	Snapshot      uint64 `protobuf:"varint,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Snapshot uint64 `protobuf:"varint,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	// Ascending. No event has one of these numbers.
+	Gaps          []*NumberGap `protobuf:"bytes,4,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -879,6 +881,13 @@ func (x *JournalInfo) GetSnapshot() uint64 {
 		return x.Snapshot
 	}
 	return 0
+}
+
+func (x *JournalInfo) GetGaps() []*NumberGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
 }
 
 type DescribeActorRequest struct {
@@ -3309,11 +3318,12 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"intervalMs\x12\x12\n" +
 	"\x04cron\x18\x05 \x01(\tR\x04cron\x12\x12\n" +
 	"\x04zone\x18\x06 \x01(\tR\x04zone\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05error\"S\n" +
+	"\x05error\x18\a \x01(\tR\x05error\"\x83\x01\n" +
 	"\vJournalInfo\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1a\n" +
-	"\bsnapshot\x18\x03 \x01(\x04R\bsnapshot\",\n" +
+	"\bsnapshot\x18\x03 \x01(\x04R\bsnapshot\x12.\n" +
+	"\x04gaps\x18\x04 \x03(\v2\x1a.troupe.actor.v1.NumberGapR\x04gaps\",\n" +
 	"\x14DescribeActorRequest\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\"\x85\x05\n" +
 	"\x15DescribeActorResponse\x12\x14\n" +
@@ -3579,7 +3589,8 @@ var file_troupe_actor_v1_virtual_proto_goTypes = []any{
 	(*Run_Signal)(nil),                        // 39: troupe.actor.v1.Run.Signal
 	(*GetRunResponse_Step)(nil),               // 40: troupe.actor.v1.GetRunResponse.Step
 	(*MessageType)(nil),                       // 41: troupe.actor.v1.MessageType
-	(*CallId)(nil),                            // 42: troupe.actor.v1.CallId
+	(*NumberGap)(nil),                         // 42: troupe.actor.v1.NumberGap
+	(*CallId)(nil),                            // 43: troupe.actor.v1.CallId
 }
 var file_troupe_actor_v1_virtual_proto_depIdxs = []int32{
 	33, // 0: troupe.actor.v1.VirtualTypeInfo.hosts:type_name -> troupe.actor.v1.VirtualTypeInfo.Host
@@ -3587,57 +3598,58 @@ var file_troupe_actor_v1_virtual_proto_depIdxs = []int32{
 	34, // 2: troupe.actor.v1.VirtualTypeInfo.workers:type_name -> troupe.actor.v1.VirtualTypeInfo.Worker
 	2,  // 3: troupe.actor.v1.ListTypesResponse.types:type_name -> troupe.actor.v1.VirtualTypeInfo
 	35, // 4: troupe.actor.v1.ListVirtualActorsResponse.summaries:type_name -> troupe.actor.v1.ListVirtualActorsResponse.Summary
-	7,  // 5: troupe.actor.v1.DescribeActorResponse.state:type_name -> troupe.actor.v1.StoredPayload
-	8,  // 6: troupe.actor.v1.DescribeActorResponse.inbox:type_name -> troupe.actor.v1.QueueInfo
-	8,  // 7: troupe.actor.v1.DescribeActorResponse.outbox:type_name -> troupe.actor.v1.QueueInfo
-	9,  // 8: troupe.actor.v1.DescribeActorResponse.reminders:type_name -> troupe.actor.v1.ReminderInfo
-	10, // 9: troupe.actor.v1.DescribeActorResponse.journal:type_name -> troupe.actor.v1.JournalInfo
-	7,  // 10: troupe.actor.v1.ActorStatus.state:type_name -> troupe.actor.v1.StoredPayload
-	17, // 11: troupe.actor.v1.ActorStatus.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
-	36, // 12: troupe.actor.v1.ReadEventsResponse.events:type_name -> troupe.actor.v1.ReadEventsResponse.Entry
-	7,  // 13: troupe.actor.v1.DeadLetterInfo.message:type_name -> troupe.actor.v1.StoredPayload
-	17, // 14: troupe.actor.v1.ListDeadLettersResponse.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
-	42, // 15: troupe.actor.v1.DeleteActorRequest.request_id:type_name -> troupe.actor.v1.CallId
-	0,  // 16: troupe.actor.v1.Run.status:type_name -> troupe.actor.v1.Run.Status
-	37, // 17: troupe.actor.v1.Run.error:type_name -> troupe.actor.v1.Run.Error
-	38, // 18: troupe.actor.v1.Run.entries:type_name -> troupe.actor.v1.Run.Entry
-	39, // 19: troupe.actor.v1.Run.unread_signals:type_name -> troupe.actor.v1.Run.Signal
-	28, // 20: troupe.actor.v1.GetRunResponse.run:type_name -> troupe.actor.v1.Run
-	40, // 21: troupe.actor.v1.GetRunResponse.steps:type_name -> troupe.actor.v1.GetRunResponse.Step
-	0,  // 22: troupe.actor.v1.ListRunsRequest.statuses:type_name -> troupe.actor.v1.Run.Status
-	28, // 23: troupe.actor.v1.ListRunsResponse.runs:type_name -> troupe.actor.v1.Run
-	7,  // 24: troupe.actor.v1.ReadEventsResponse.Entry.event:type_name -> troupe.actor.v1.StoredPayload
-	1,  // 25: troupe.actor.v1.Run.Entry.kind:type_name -> troupe.actor.v1.Run.Entry.Kind
-	37, // 26: troupe.actor.v1.Run.Entry.error:type_name -> troupe.actor.v1.Run.Error
-	3,  // 27: troupe.actor.v1.VirtualActorService.ListTypes:input_type -> troupe.actor.v1.ListTypesRequest
-	5,  // 28: troupe.actor.v1.VirtualActorService.ListVirtualActors:input_type -> troupe.actor.v1.ListVirtualActorsRequest
-	11, // 29: troupe.actor.v1.VirtualActorService.DescribeActor:input_type -> troupe.actor.v1.DescribeActorRequest
-	13, // 30: troupe.actor.v1.VirtualActorService.GetActorStatus:input_type -> troupe.actor.v1.GetActorStatusRequest
-	15, // 31: troupe.actor.v1.VirtualActorService.ReadEvents:input_type -> troupe.actor.v1.ReadEventsRequest
-	18, // 32: troupe.actor.v1.VirtualActorService.ListDeadLetters:input_type -> troupe.actor.v1.ListDeadLettersRequest
-	20, // 33: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:input_type -> troupe.actor.v1.ReplayDeadLettersRequest
-	22, // 34: troupe.actor.v1.VirtualActorService.DeleteActor:input_type -> troupe.actor.v1.DeleteActorRequest
-	24, // 35: troupe.actor.v1.VirtualActorService.ForgetType:input_type -> troupe.actor.v1.ForgetTypeRequest
-	26, // 36: troupe.actor.v1.VirtualActorService.Throttle:input_type -> troupe.actor.v1.ThrottleRequest
-	29, // 37: troupe.actor.v1.VirtualActorService.GetRun:input_type -> troupe.actor.v1.GetRunRequest
-	31, // 38: troupe.actor.v1.VirtualActorService.ListRuns:input_type -> troupe.actor.v1.ListRunsRequest
-	4,  // 39: troupe.actor.v1.VirtualActorService.ListTypes:output_type -> troupe.actor.v1.ListTypesResponse
-	6,  // 40: troupe.actor.v1.VirtualActorService.ListVirtualActors:output_type -> troupe.actor.v1.ListVirtualActorsResponse
-	12, // 41: troupe.actor.v1.VirtualActorService.DescribeActor:output_type -> troupe.actor.v1.DescribeActorResponse
-	14, // 42: troupe.actor.v1.VirtualActorService.GetActorStatus:output_type -> troupe.actor.v1.ActorStatus
-	16, // 43: troupe.actor.v1.VirtualActorService.ReadEvents:output_type -> troupe.actor.v1.ReadEventsResponse
-	19, // 44: troupe.actor.v1.VirtualActorService.ListDeadLetters:output_type -> troupe.actor.v1.ListDeadLettersResponse
-	21, // 45: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:output_type -> troupe.actor.v1.ReplayDeadLettersResponse
-	23, // 46: troupe.actor.v1.VirtualActorService.DeleteActor:output_type -> troupe.actor.v1.DeleteActorResponse
-	25, // 47: troupe.actor.v1.VirtualActorService.ForgetType:output_type -> troupe.actor.v1.ForgetTypeResponse
-	27, // 48: troupe.actor.v1.VirtualActorService.Throttle:output_type -> troupe.actor.v1.ThrottleResponse
-	30, // 49: troupe.actor.v1.VirtualActorService.GetRun:output_type -> troupe.actor.v1.GetRunResponse
-	32, // 50: troupe.actor.v1.VirtualActorService.ListRuns:output_type -> troupe.actor.v1.ListRunsResponse
-	39, // [39:51] is the sub-list for method output_type
-	27, // [27:39] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	42, // 5: troupe.actor.v1.JournalInfo.gaps:type_name -> troupe.actor.v1.NumberGap
+	7,  // 6: troupe.actor.v1.DescribeActorResponse.state:type_name -> troupe.actor.v1.StoredPayload
+	8,  // 7: troupe.actor.v1.DescribeActorResponse.inbox:type_name -> troupe.actor.v1.QueueInfo
+	8,  // 8: troupe.actor.v1.DescribeActorResponse.outbox:type_name -> troupe.actor.v1.QueueInfo
+	9,  // 9: troupe.actor.v1.DescribeActorResponse.reminders:type_name -> troupe.actor.v1.ReminderInfo
+	10, // 10: troupe.actor.v1.DescribeActorResponse.journal:type_name -> troupe.actor.v1.JournalInfo
+	7,  // 11: troupe.actor.v1.ActorStatus.state:type_name -> troupe.actor.v1.StoredPayload
+	17, // 12: troupe.actor.v1.ActorStatus.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
+	36, // 13: troupe.actor.v1.ReadEventsResponse.events:type_name -> troupe.actor.v1.ReadEventsResponse.Entry
+	7,  // 14: troupe.actor.v1.DeadLetterInfo.message:type_name -> troupe.actor.v1.StoredPayload
+	17, // 15: troupe.actor.v1.ListDeadLettersResponse.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
+	43, // 16: troupe.actor.v1.DeleteActorRequest.request_id:type_name -> troupe.actor.v1.CallId
+	0,  // 17: troupe.actor.v1.Run.status:type_name -> troupe.actor.v1.Run.Status
+	37, // 18: troupe.actor.v1.Run.error:type_name -> troupe.actor.v1.Run.Error
+	38, // 19: troupe.actor.v1.Run.entries:type_name -> troupe.actor.v1.Run.Entry
+	39, // 20: troupe.actor.v1.Run.unread_signals:type_name -> troupe.actor.v1.Run.Signal
+	28, // 21: troupe.actor.v1.GetRunResponse.run:type_name -> troupe.actor.v1.Run
+	40, // 22: troupe.actor.v1.GetRunResponse.steps:type_name -> troupe.actor.v1.GetRunResponse.Step
+	0,  // 23: troupe.actor.v1.ListRunsRequest.statuses:type_name -> troupe.actor.v1.Run.Status
+	28, // 24: troupe.actor.v1.ListRunsResponse.runs:type_name -> troupe.actor.v1.Run
+	7,  // 25: troupe.actor.v1.ReadEventsResponse.Entry.event:type_name -> troupe.actor.v1.StoredPayload
+	1,  // 26: troupe.actor.v1.Run.Entry.kind:type_name -> troupe.actor.v1.Run.Entry.Kind
+	37, // 27: troupe.actor.v1.Run.Entry.error:type_name -> troupe.actor.v1.Run.Error
+	3,  // 28: troupe.actor.v1.VirtualActorService.ListTypes:input_type -> troupe.actor.v1.ListTypesRequest
+	5,  // 29: troupe.actor.v1.VirtualActorService.ListVirtualActors:input_type -> troupe.actor.v1.ListVirtualActorsRequest
+	11, // 30: troupe.actor.v1.VirtualActorService.DescribeActor:input_type -> troupe.actor.v1.DescribeActorRequest
+	13, // 31: troupe.actor.v1.VirtualActorService.GetActorStatus:input_type -> troupe.actor.v1.GetActorStatusRequest
+	15, // 32: troupe.actor.v1.VirtualActorService.ReadEvents:input_type -> troupe.actor.v1.ReadEventsRequest
+	18, // 33: troupe.actor.v1.VirtualActorService.ListDeadLetters:input_type -> troupe.actor.v1.ListDeadLettersRequest
+	20, // 34: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:input_type -> troupe.actor.v1.ReplayDeadLettersRequest
+	22, // 35: troupe.actor.v1.VirtualActorService.DeleteActor:input_type -> troupe.actor.v1.DeleteActorRequest
+	24, // 36: troupe.actor.v1.VirtualActorService.ForgetType:input_type -> troupe.actor.v1.ForgetTypeRequest
+	26, // 37: troupe.actor.v1.VirtualActorService.Throttle:input_type -> troupe.actor.v1.ThrottleRequest
+	29, // 38: troupe.actor.v1.VirtualActorService.GetRun:input_type -> troupe.actor.v1.GetRunRequest
+	31, // 39: troupe.actor.v1.VirtualActorService.ListRuns:input_type -> troupe.actor.v1.ListRunsRequest
+	4,  // 40: troupe.actor.v1.VirtualActorService.ListTypes:output_type -> troupe.actor.v1.ListTypesResponse
+	6,  // 41: troupe.actor.v1.VirtualActorService.ListVirtualActors:output_type -> troupe.actor.v1.ListVirtualActorsResponse
+	12, // 42: troupe.actor.v1.VirtualActorService.DescribeActor:output_type -> troupe.actor.v1.DescribeActorResponse
+	14, // 43: troupe.actor.v1.VirtualActorService.GetActorStatus:output_type -> troupe.actor.v1.ActorStatus
+	16, // 44: troupe.actor.v1.VirtualActorService.ReadEvents:output_type -> troupe.actor.v1.ReadEventsResponse
+	19, // 45: troupe.actor.v1.VirtualActorService.ListDeadLetters:output_type -> troupe.actor.v1.ListDeadLettersResponse
+	21, // 46: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:output_type -> troupe.actor.v1.ReplayDeadLettersResponse
+	23, // 47: troupe.actor.v1.VirtualActorService.DeleteActor:output_type -> troupe.actor.v1.DeleteActorResponse
+	25, // 48: troupe.actor.v1.VirtualActorService.ForgetType:output_type -> troupe.actor.v1.ForgetTypeResponse
+	27, // 49: troupe.actor.v1.VirtualActorService.Throttle:output_type -> troupe.actor.v1.ThrottleResponse
+	30, // 50: troupe.actor.v1.VirtualActorService.GetRun:output_type -> troupe.actor.v1.GetRunResponse
+	32, // 51: troupe.actor.v1.VirtualActorService.ListRuns:output_type -> troupe.actor.v1.ListRunsResponse
+	40, // [40:52] is the sub-list for method output_type
+	28, // [28:40] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_troupe_actor_v1_virtual_proto_init() }

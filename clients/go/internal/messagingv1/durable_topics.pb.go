@@ -109,7 +109,7 @@ type TopicInfo struct {
 	// The size of the kept messages' data and subjects. Absent for a topic of release 0.3, until that is counted.
 	Bytes *uint64 `protobuf:"varint,8,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
 	// Ascending. No message has these numbers, so leave them out when you count messages.
-	Gaps []*TopicInfo_Gap `protobuf:"bytes,9,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Gaps []*actorv1.NumberGap `protobuf:"bytes,9,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// Whether `max_messages` is the default limit, which deletes only the messages that all consumers have passed.
 	KeepsUnread bool `protobuf:"varint,10,opt,name=keeps_unread,json=keepsUnread,proto3" json:"keeps_unread,omitempty"`
 	// Only stored: a user has set `max_messages` to the very number that is also the default.
@@ -209,7 +209,7 @@ func (x *TopicInfo) GetBytes() uint64 {
 	return 0
 }
 
-func (x *TopicInfo) GetGaps() []*TopicInfo_Gap {
+func (x *TopicInfo) GetGaps() []*actorv1.NumberGap {
 	if x != nil {
 		return x.Gaps
 	}
@@ -1495,59 +1495,6 @@ func (x *TopicInfo_Consumer) GetFeed() *TopicInfo_Feed {
 	return nil
 }
 
-// Sequence numbers that a restore or a recovery has passed over, because the earlier cluster may have used them.
-type TopicInfo_Gap struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
-	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *TopicInfo_Gap) Reset() {
-	*x = TopicInfo_Gap{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *TopicInfo_Gap) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*TopicInfo_Gap) ProtoMessage() {}
-
-func (x *TopicInfo_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use TopicInfo_Gap.ProtoReflect.Descriptor instead.
-func (*TopicInfo_Gap) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 2}
-}
-
-func (x *TopicInfo_Gap) GetFirst() uint64 {
-	if x != nil {
-		return x.First
-	}
-	return 0
-}
-
-func (x *TopicInfo_Gap) GetLast() uint64 {
-	if x != nil {
-		return x.Last
-	}
-	return 0
-}
-
 // Nodes store this message, and `index` is theirs alone: no response has it. See durable/messaging/message_index.h.
 type TopicInfo_Index struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1574,7 +1521,7 @@ type TopicInfo_Index struct {
 
 func (x *TopicInfo_Index) Reset() {
 	*x = TopicInfo_Index{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[23]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1533,7 @@ func (x *TopicInfo_Index) String() string {
 func (*TopicInfo_Index) ProtoMessage() {}
 
 func (x *TopicInfo_Index) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[23]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1546,7 @@ func (x *TopicInfo_Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicInfo_Index.ProtoReflect.Descriptor instead.
 func (*TopicInfo_Index) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 3}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 2}
 }
 
 func (x *TopicInfo_Index) GetBegin() uint64 {
@@ -1688,7 +1635,7 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xfe\b\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xc5\b\n" +
 	"\tTopicInfo\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\fmax_messages\x18\x02 \x01(\x04R\vmaxMessages\x12\x14\n" +
@@ -1698,8 +1645,8 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\n" +
 	"max_age_ms\x18\x06 \x01(\x04R\bmaxAgeMs\x12\x1b\n" +
 	"\tmax_bytes\x18\a \x01(\x04R\bmaxBytes\x12\x19\n" +
-	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x126\n" +
-	"\x04gaps\x18\t \x03(\v2\".troupe.messaging.v1.TopicInfo.GapR\x04gaps\x12!\n" +
+	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x12.\n" +
+	"\x04gaps\x18\t \x03(\v2\x1a.troupe.actor.v1.NumberGapR\x04gaps\x12!\n" +
 	"\fkeeps_unread\x18\n" +
 	" \x01(\bR\vkeepsUnread\x120\n" +
 	"\x14chose_default_number\x18\f \x01(\bR\x12choseDefaultNumber\x12 \n" +
@@ -1717,10 +1664,7 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x18\n" +
 	"\arewinds\x18\x03 \x01(\x04R\arewinds\x127\n" +
-	"\x04feed\x18\x04 \x01(\v2#.troupe.messaging.v1.TopicInfo.FeedR\x04feed\x1a/\n" +
-	"\x03Gap\x12\x14\n" +
-	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x04R\x04last\x1a\x99\x02\n" +
+	"\x04feed\x18\x04 \x01(\v2#.troupe.messaging.v1.TopicInfo.FeedR\x04feed\x1a\x99\x02\n" +
 	"\x05Index\x12\x14\n" +
 	"\x05begin\x18\x01 \x01(\x04R\x05begin\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x04R\x03end\x12\x14\n" +
@@ -1857,7 +1801,7 @@ func file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP() []byte {
 	return file_troupe_messaging_v1_durable_topics_proto_rawDescData
 }
 
-var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_troupe_messaging_v1_durable_topics_proto_goTypes = []any{
 	(*StoredMessage)(nil),          // 0: troupe.messaging.v1.StoredMessage
 	(*TopicInfo)(nil),              // 1: troupe.messaging.v1.TopicInfo
@@ -1881,14 +1825,14 @@ var file_troupe_messaging_v1_durable_topics_proto_goTypes = []any{
 	(*CreateFeedResponse)(nil),     // 19: troupe.messaging.v1.CreateFeedResponse
 	(*TopicInfo_Feed)(nil),         // 20: troupe.messaging.v1.TopicInfo.Feed
 	(*TopicInfo_Consumer)(nil),     // 21: troupe.messaging.v1.TopicInfo.Consumer
-	(*TopicInfo_Gap)(nil),          // 22: troupe.messaging.v1.TopicInfo.Gap
-	(*TopicInfo_Index)(nil),        // 23: troupe.messaging.v1.TopicInfo.Index
+	(*TopicInfo_Index)(nil),        // 22: troupe.messaging.v1.TopicInfo.Index
+	(*actorv1.NumberGap)(nil),      // 23: troupe.actor.v1.NumberGap
 	(*actorv1.CallId)(nil),         // 24: troupe.actor.v1.CallId
 }
 var file_troupe_messaging_v1_durable_topics_proto_depIdxs = []int32{
 	21, // 0: troupe.messaging.v1.TopicInfo.consumers:type_name -> troupe.messaging.v1.TopicInfo.Consumer
-	22, // 1: troupe.messaging.v1.TopicInfo.gaps:type_name -> troupe.messaging.v1.TopicInfo.Gap
-	23, // 2: troupe.messaging.v1.TopicInfo.index:type_name -> troupe.messaging.v1.TopicInfo.Index
+	23, // 1: troupe.messaging.v1.TopicInfo.gaps:type_name -> troupe.actor.v1.NumberGap
+	22, // 2: troupe.messaging.v1.TopicInfo.index:type_name -> troupe.messaging.v1.TopicInfo.Index
 	24, // 3: troupe.messaging.v1.CreateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
 	24, // 4: troupe.messaging.v1.UpdateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
 	24, // 5: troupe.messaging.v1.DeleteTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
@@ -1945,7 +1889,7 @@ func file_troupe_messaging_v1_durable_topics_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_messaging_v1_durable_topics_proto_rawDesc), len(file_troupe_messaging_v1_durable_topics_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -140,18 +140,20 @@ class ClientFrames(_message.Message):
     def __init__(self, frames: _Optional[_Iterable[_Union[ClientFrame, _Mapping]]] = ...) -> None: ...
 
 class Event(_message.Message):
-    __slots__ = ["protobuf", "sequence", "time_ms", "type", "version"]
+    __slots__ = ["protobuf", "sequence", "skipped", "time_ms", "type", "version"]
     PROTOBUF_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     protobuf: bytes
     sequence: int
+    skipped: int
     time_ms: int
     type: str
     version: int
-    def __init__(self, sequence: _Optional[int] = ..., type: _Optional[str] = ..., version: _Optional[int] = ..., protobuf: _Optional[bytes] = ..., time_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, sequence: _Optional[int] = ..., type: _Optional[str] = ..., version: _Optional[int] = ..., protobuf: _Optional[bytes] = ..., time_ms: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
 
 class ListActorsRequest(_message.Message):
     __slots__ = ["name_prefix", "node", "page_size", "page_token"]
@@ -204,6 +206,14 @@ class MessageType(_message.Message):
     read_only: bool
     reply: str
     def __init__(self, name: _Optional[str] = ..., reply: _Optional[str] = ..., json_template: _Optional[str] = ..., read_only: bool = ...) -> None: ...
+
+class NumberGap(_message.Message):
+    __slots__ = ["first", "last"]
+    FIRST_FIELD_NUMBER: _ClassVar[int]
+    LAST_FIELD_NUMBER: _ClassVar[int]
+    first: int
+    last: int
+    def __init__(self, first: _Optional[int] = ..., last: _Optional[int] = ...) -> None: ...
 
 class Reply(_message.Message):
     __slots__ = ["json", "message", "node", "protobuf"]

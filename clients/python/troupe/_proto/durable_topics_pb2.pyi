@@ -206,13 +206,6 @@ class TopicInfo(_message.Message):
         method: str
         paused: str
         def __init__(self, actor_type: _Optional[str] = ..., method: _Optional[str] = ..., paused: _Optional[str] = ..., epoch: _Optional[int] = ..., busy: bool = ...) -> None: ...
-    class Gap(_message.Message):
-        __slots__ = ["first", "last"]
-        FIRST_FIELD_NUMBER: _ClassVar[int]
-        LAST_FIELD_NUMBER: _ClassVar[int]
-        first: int
-        last: int
-        def __init__(self, first: _Optional[int] = ..., last: _Optional[int] = ...) -> None: ...
     class Index(_message.Message):
         __slots__ = ["begin", "begin_row", "bytes", "due_ms", "end", "end_row", "newest", "newest_ms", "oldest", "popped_ms", "spent_row"]
         BEGIN_FIELD_NUMBER: _ClassVar[int]
@@ -256,7 +249,7 @@ class TopicInfo(_message.Message):
     chose_default_number: bool
     consumers: _containers.RepeatedCompositeFieldContainer[TopicInfo.Consumer]
     first: int
-    gaps: _containers.RepeatedCompositeFieldContainer[TopicInfo.Gap]
+    gaps: _containers.RepeatedCompositeFieldContainer[_actor_pb2.NumberGap]
     incarnation: int
     index: TopicInfo.Index
     keeps_unread: bool
@@ -266,7 +259,7 @@ class TopicInfo(_message.Message):
     max_bytes: int
     max_messages: int
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ..., gaps: _Optional[_Iterable[_Union[TopicInfo.Gap, _Mapping]]] = ..., keeps_unread: bool = ..., chose_default_number: bool = ..., incarnation: _Optional[int] = ..., last_feed_epoch: _Optional[int] = ..., index: _Optional[_Union[TopicInfo.Index, _Mapping]] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ..., gaps: _Optional[_Iterable[_Union[_actor_pb2.NumberGap, _Mapping]]] = ..., keeps_unread: bool = ..., chose_default_number: bool = ..., incarnation: _Optional[int] = ..., last_feed_epoch: _Optional[int] = ..., index: _Optional[_Union[TopicInfo.Index, _Mapping]] = ...) -> None: ...
 
 class UpdateTopicRequest(_message.Message):
     __slots__ = ["max_age_ms", "max_bytes", "max_messages", "request_id", "topic"]

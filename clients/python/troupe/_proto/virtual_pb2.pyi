@@ -184,14 +184,16 @@ class GetRunResponse(_message.Message):
     def __init__(self, run: _Optional[_Union[Run, _Mapping]] = ..., values_withheld: bool = ..., function_error: _Optional[str] = ..., function_attempt: _Optional[int] = ..., dead_letters: _Optional[int] = ..., dead_letter_error: _Optional[str] = ..., no_worker: bool = ..., steps: _Optional[_Iterable[_Union[GetRunResponse.Step, _Mapping]]] = ..., steps_error: _Optional[str] = ...) -> None: ...
 
 class JournalInfo(_message.Message):
-    __slots__ = ["first", "last", "snapshot"]
+    __slots__ = ["first", "gaps", "last", "snapshot"]
     FIRST_FIELD_NUMBER: _ClassVar[int]
+    GAPS_FIELD_NUMBER: _ClassVar[int]
     LAST_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     first: int
+    gaps: _containers.RepeatedCompositeFieldContainer[_actor_pb2.NumberGap]
     last: int
     snapshot: int
-    def __init__(self, first: _Optional[int] = ..., last: _Optional[int] = ..., snapshot: _Optional[int] = ...) -> None: ...
+    def __init__(self, first: _Optional[int] = ..., last: _Optional[int] = ..., snapshot: _Optional[int] = ..., gaps: _Optional[_Iterable[_Union[_actor_pb2.NumberGap, _Mapping]]] = ...) -> None: ...
 
 class ListDeadLettersRequest(_message.Message):
     __slots__ = ["actor", "page_size", "page_token", "type"]

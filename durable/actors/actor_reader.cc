@@ -159,7 +159,7 @@ Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline)
   const ActorKeys keys(actor);
   const uint32_t overflow = loaded.head.overflow().messages();
   if (overflow > inbox.size()) co_return UnparsableRow(keys.Head());
-  absl::Status status = co_await LoadRows(router, keys.InboxPrefix(), 0, inbox.last() - overflow,
+  absl::Status status = co_await LoadRows(router, keys.InboxPrefix(), 0, SequenceInOverflow(loaded.head, 0) - 1,
                                           inbox.size() - overflow, deadline, loaded.inbox);
   if (!status.ok()) co_return status;
   status = co_await LoadRows(router, keys.OutboxPrefix(), 0, outbox.last(), outbox.size(), deadline, loaded.outbox);

@@ -150,6 +150,12 @@ TEST_F(ViewAcrossAGapTest, TheGapIsNoMissingEvent) {
   EXPECT_EQ(stored_.sources(0).offset(), 102);
 }
 
+TEST_F(ViewAcrossAGapTest, AViewThatIsAheadOfItsRecoveredSourceGoesOn) {
+  AddEvents({1, 2, 3, 4, 101});
+  EXPECT_EQ(stored_.sources(0).offset(), 101);
+  EXPECT_FALSE(stored_.sources(0).behind());
+}
+
 TEST_F(ViewAcrossAGapTest, TheGapIsNoTruncatedEvent) {
   AddEvents({1, 2});
   AddPage(101);

@@ -70,7 +70,7 @@ void Inbox::Load(std::vector<pb::QueuedMessage> messages, bool in_process) {
     // their numbers. If they are too few, the batch may have gone on into the overflow, whose messages can run before a
     // commit has recorded their move into memory.
     const uint64_t last = messages.size() >= kMaxTurnsInBatch ? messages[kMaxTurnsInBatch - 1].sequence()
-                                                              : overflow_.first() + kMaxTurnsInBatch;
+                                                              : SequenceInOverflow(record_.head(), kMaxTurnsInBatch);
     // A message that has yet to arrive has crashed nothing. As a suspect, it would need a batch and a commit of its
     // own.
     suspect_through_ = std::max(suspect_through_, std::min(last, queue_.status().last()));

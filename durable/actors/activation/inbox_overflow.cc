@@ -19,11 +19,6 @@ uint64_t TickKeyOf(const std::string& reminder) { return XXH3_64bits(reminder.da
 
 }  // namespace
 
-uint64_t InboxOverflow::first() const {
-  const NumberGaps& gaps = stored().gaps();
-  return SequenceAt(gaps, PositionOf(gaps, queue_.status().last() + 1) - stored().messages());
-}
-
 void InboxOverflow::NoteGap(uint64_t first, uint64_t last) {
   if (!empty()) AddGap(*record_.mutable_head().mutable_overflow()->mutable_gaps(), first, last);
 }

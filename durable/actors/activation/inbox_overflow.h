@@ -22,7 +22,7 @@ class InboxOverflow {
 
   bool empty() const { return stored().messages() == 0; }
   // The sequence number of its oldest message.
-  uint64_t first() const;
+  uint64_t first() const { return SequenceInOverflow(record_.head(), 0); }
   void Push(pb::QueuedMessage message);
   // The inbox passes over these numbers for its next message.
   void NoteGap(uint64_t first, uint64_t last);

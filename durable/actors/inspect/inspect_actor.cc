@@ -138,6 +138,7 @@ Task<api::ReadEventsResponse> Inspect(Inspection inspection, api::ReadEventsRequ
   api::ReadEventsResponse response;
   response.set_first(page->first);
   response.set_last(page->last);
+  *response.mutable_gaps() = page->gaps;
   std::vector<api::StoredPayload*> payloads;
   for (const api::Event& event : page->events) {
     api::ReadEventsResponse::Entry& entry = *response.add_events();

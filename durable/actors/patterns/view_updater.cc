@@ -22,11 +22,10 @@ ViewUpdater::ViewUpdater(const ViewType& type, const internal::v1::ProjectedView
 void ViewUpdater::AddEvent(const std::string& source, const actor::v1::Event& event) {
   if (!error_.empty()) return;
   Source& found = FindOrAdd(source);
-  if (event.sequence() == found.offset() + event.skipped() + 1) {
-    Apply(found, event);
-  } else if (event.sequence() > found.offset()) {
-    found.set_behind(true);
-  }
+  if (event.sequence() <= found.offset()) return;
+  // The offset may be among the skipped numbers, if a recovery has lost events that this view had applied.
+  if (event.sequence() - event.skipped() <= found.offset() + 1) return Apply(found, event);
+  found.set_behind(true);
 }
 
 void ViewUpdater::AddPage(const std::string& source, const EventPage& page) {

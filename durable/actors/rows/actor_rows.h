@@ -110,6 +110,11 @@ inline bool IsRevocableTick(const pb::QueuedMessage& message) {
 }
 // Whether an actor that deletes itself loses the message.
 inline bool EndsWithActor(const pb::QueuedMessage& message) { return IsRevocableTick(message) || message.response(); }
+// The number of the message at this index of the inbox's overflow, which counts from 0 and may be beyond its end.
+inline uint64_t SequenceInOverflow(const pb::ActorHead& head, uint64_t index) {
+  const NumberGaps& gaps = head.overflow().gaps();
+  return SequenceAt(gaps, PositionOf(gaps, head.inbox().last() + 1) - head.overflow().messages() + index);
+}
 // The oldest event that is kept, or the number after the last event if none is.
 inline uint64_t FirstEvent(const pb::ActorJournal& journal) {
   return SequenceAfter(journal.gaps(), journal.truncated());

@@ -320,6 +320,7 @@ TEST_F(InspectionTest, AJournalWithGapsIsReplayedTruncatedAndPurged) {
   EXPECT_THAT(EventNumbers("diary:a"), ElementsAre(1, 2, kFirstFloor + 1, kFirstFloor + 2));
   EXPECT_THAT(EventNumbers("diary:a", /*from=*/100), ElementsAre(kFirstFloor + 1, kFirstFloor + 2));
   EXPECT_EQ(Describe("diary:new").value().journal().first(), kFirstFloor + 1);
+  EXPECT_EQ(Events("diary:new").value().gaps(0).last(), kFirstFloor);
 
   for (const char* host : {"n2", "n3"}) {
     cluster_.Kill(host);

@@ -1665,7 +1665,7 @@ func (x *NumberGap) GetLast() uint64 {
 // One entry in the journal of an event-sourced actor.
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Counts the actor's events from 1. It jumps ahead after a restore or a recovery.
+	// Counts the actor's events from 1, except that each actor's first event after a restore or a recovery jumps ahead.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// The full protobuf name, and the actor's schema version.
 	Type     string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`

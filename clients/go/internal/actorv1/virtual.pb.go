@@ -1398,8 +1398,9 @@ type ReadEventsResponse struct {
 	state  protoimpl.MessageState      `protogen:"open.v1"`
 	Events []*ReadEventsResponse_Entry `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// As in JournalInfo.
-	First uint64 `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"`
-	Last  uint64 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	First uint64       `protobuf:"varint,2,opt,name=first,proto3" json:"first,omitempty"`
+	Last  uint64       `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	Gaps  []*NumberGap `protobuf:"bytes,5,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// The `from` of the next page; 0 on the last page.
 	Next          uint64 `protobuf:"varint,4,opt,name=next,proto3" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1455,6 +1456,13 @@ func (x *ReadEventsResponse) GetLast() uint64 {
 		return x.Last
 	}
 	return 0
+}
+
+func (x *ReadEventsResponse) GetGaps() []*NumberGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
 }
 
 func (x *ReadEventsResponse) GetNext() uint64 {
@@ -3371,11 +3379,12 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x11ReadEventsRequest\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x1b\n" +
-	"\tpage_size\x18\x03 \x01(\rR\bpageSize\"\x89\x02\n" +
+	"\tpage_size\x18\x03 \x01(\rR\bpageSize\"\xb9\x02\n" +
 	"\x12ReadEventsResponse\x12A\n" +
 	"\x06events\x18\x01 \x03(\v2).troupe.actor.v1.ReadEventsResponse.EntryR\x06events\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04last\x18\x03 \x01(\x04R\x04last\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\x04R\x04last\x12.\n" +
+	"\x04gaps\x18\x05 \x03(\v2\x1a.troupe.actor.v1.NumberGapR\x04gaps\x12\x12\n" +
 	"\x04next\x18\x04 \x01(\x04R\x04next\x1ar\n" +
 	"\x05Entry\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
@@ -3607,49 +3616,50 @@ var file_troupe_actor_v1_virtual_proto_depIdxs = []int32{
 	7,  // 11: troupe.actor.v1.ActorStatus.state:type_name -> troupe.actor.v1.StoredPayload
 	17, // 12: troupe.actor.v1.ActorStatus.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
 	36, // 13: troupe.actor.v1.ReadEventsResponse.events:type_name -> troupe.actor.v1.ReadEventsResponse.Entry
-	7,  // 14: troupe.actor.v1.DeadLetterInfo.message:type_name -> troupe.actor.v1.StoredPayload
-	17, // 15: troupe.actor.v1.ListDeadLettersResponse.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
-	43, // 16: troupe.actor.v1.DeleteActorRequest.request_id:type_name -> troupe.actor.v1.CallId
-	0,  // 17: troupe.actor.v1.Run.status:type_name -> troupe.actor.v1.Run.Status
-	37, // 18: troupe.actor.v1.Run.error:type_name -> troupe.actor.v1.Run.Error
-	38, // 19: troupe.actor.v1.Run.entries:type_name -> troupe.actor.v1.Run.Entry
-	39, // 20: troupe.actor.v1.Run.unread_signals:type_name -> troupe.actor.v1.Run.Signal
-	28, // 21: troupe.actor.v1.GetRunResponse.run:type_name -> troupe.actor.v1.Run
-	40, // 22: troupe.actor.v1.GetRunResponse.steps:type_name -> troupe.actor.v1.GetRunResponse.Step
-	0,  // 23: troupe.actor.v1.ListRunsRequest.statuses:type_name -> troupe.actor.v1.Run.Status
-	28, // 24: troupe.actor.v1.ListRunsResponse.runs:type_name -> troupe.actor.v1.Run
-	7,  // 25: troupe.actor.v1.ReadEventsResponse.Entry.event:type_name -> troupe.actor.v1.StoredPayload
-	1,  // 26: troupe.actor.v1.Run.Entry.kind:type_name -> troupe.actor.v1.Run.Entry.Kind
-	37, // 27: troupe.actor.v1.Run.Entry.error:type_name -> troupe.actor.v1.Run.Error
-	3,  // 28: troupe.actor.v1.VirtualActorService.ListTypes:input_type -> troupe.actor.v1.ListTypesRequest
-	5,  // 29: troupe.actor.v1.VirtualActorService.ListVirtualActors:input_type -> troupe.actor.v1.ListVirtualActorsRequest
-	11, // 30: troupe.actor.v1.VirtualActorService.DescribeActor:input_type -> troupe.actor.v1.DescribeActorRequest
-	13, // 31: troupe.actor.v1.VirtualActorService.GetActorStatus:input_type -> troupe.actor.v1.GetActorStatusRequest
-	15, // 32: troupe.actor.v1.VirtualActorService.ReadEvents:input_type -> troupe.actor.v1.ReadEventsRequest
-	18, // 33: troupe.actor.v1.VirtualActorService.ListDeadLetters:input_type -> troupe.actor.v1.ListDeadLettersRequest
-	20, // 34: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:input_type -> troupe.actor.v1.ReplayDeadLettersRequest
-	22, // 35: troupe.actor.v1.VirtualActorService.DeleteActor:input_type -> troupe.actor.v1.DeleteActorRequest
-	24, // 36: troupe.actor.v1.VirtualActorService.ForgetType:input_type -> troupe.actor.v1.ForgetTypeRequest
-	26, // 37: troupe.actor.v1.VirtualActorService.Throttle:input_type -> troupe.actor.v1.ThrottleRequest
-	29, // 38: troupe.actor.v1.VirtualActorService.GetRun:input_type -> troupe.actor.v1.GetRunRequest
-	31, // 39: troupe.actor.v1.VirtualActorService.ListRuns:input_type -> troupe.actor.v1.ListRunsRequest
-	4,  // 40: troupe.actor.v1.VirtualActorService.ListTypes:output_type -> troupe.actor.v1.ListTypesResponse
-	6,  // 41: troupe.actor.v1.VirtualActorService.ListVirtualActors:output_type -> troupe.actor.v1.ListVirtualActorsResponse
-	12, // 42: troupe.actor.v1.VirtualActorService.DescribeActor:output_type -> troupe.actor.v1.DescribeActorResponse
-	14, // 43: troupe.actor.v1.VirtualActorService.GetActorStatus:output_type -> troupe.actor.v1.ActorStatus
-	16, // 44: troupe.actor.v1.VirtualActorService.ReadEvents:output_type -> troupe.actor.v1.ReadEventsResponse
-	19, // 45: troupe.actor.v1.VirtualActorService.ListDeadLetters:output_type -> troupe.actor.v1.ListDeadLettersResponse
-	21, // 46: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:output_type -> troupe.actor.v1.ReplayDeadLettersResponse
-	23, // 47: troupe.actor.v1.VirtualActorService.DeleteActor:output_type -> troupe.actor.v1.DeleteActorResponse
-	25, // 48: troupe.actor.v1.VirtualActorService.ForgetType:output_type -> troupe.actor.v1.ForgetTypeResponse
-	27, // 49: troupe.actor.v1.VirtualActorService.Throttle:output_type -> troupe.actor.v1.ThrottleResponse
-	30, // 50: troupe.actor.v1.VirtualActorService.GetRun:output_type -> troupe.actor.v1.GetRunResponse
-	32, // 51: troupe.actor.v1.VirtualActorService.ListRuns:output_type -> troupe.actor.v1.ListRunsResponse
-	40, // [40:52] is the sub-list for method output_type
-	28, // [28:40] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	42, // 14: troupe.actor.v1.ReadEventsResponse.gaps:type_name -> troupe.actor.v1.NumberGap
+	7,  // 15: troupe.actor.v1.DeadLetterInfo.message:type_name -> troupe.actor.v1.StoredPayload
+	17, // 16: troupe.actor.v1.ListDeadLettersResponse.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
+	43, // 17: troupe.actor.v1.DeleteActorRequest.request_id:type_name -> troupe.actor.v1.CallId
+	0,  // 18: troupe.actor.v1.Run.status:type_name -> troupe.actor.v1.Run.Status
+	37, // 19: troupe.actor.v1.Run.error:type_name -> troupe.actor.v1.Run.Error
+	38, // 20: troupe.actor.v1.Run.entries:type_name -> troupe.actor.v1.Run.Entry
+	39, // 21: troupe.actor.v1.Run.unread_signals:type_name -> troupe.actor.v1.Run.Signal
+	28, // 22: troupe.actor.v1.GetRunResponse.run:type_name -> troupe.actor.v1.Run
+	40, // 23: troupe.actor.v1.GetRunResponse.steps:type_name -> troupe.actor.v1.GetRunResponse.Step
+	0,  // 24: troupe.actor.v1.ListRunsRequest.statuses:type_name -> troupe.actor.v1.Run.Status
+	28, // 25: troupe.actor.v1.ListRunsResponse.runs:type_name -> troupe.actor.v1.Run
+	7,  // 26: troupe.actor.v1.ReadEventsResponse.Entry.event:type_name -> troupe.actor.v1.StoredPayload
+	1,  // 27: troupe.actor.v1.Run.Entry.kind:type_name -> troupe.actor.v1.Run.Entry.Kind
+	37, // 28: troupe.actor.v1.Run.Entry.error:type_name -> troupe.actor.v1.Run.Error
+	3,  // 29: troupe.actor.v1.VirtualActorService.ListTypes:input_type -> troupe.actor.v1.ListTypesRequest
+	5,  // 30: troupe.actor.v1.VirtualActorService.ListVirtualActors:input_type -> troupe.actor.v1.ListVirtualActorsRequest
+	11, // 31: troupe.actor.v1.VirtualActorService.DescribeActor:input_type -> troupe.actor.v1.DescribeActorRequest
+	13, // 32: troupe.actor.v1.VirtualActorService.GetActorStatus:input_type -> troupe.actor.v1.GetActorStatusRequest
+	15, // 33: troupe.actor.v1.VirtualActorService.ReadEvents:input_type -> troupe.actor.v1.ReadEventsRequest
+	18, // 34: troupe.actor.v1.VirtualActorService.ListDeadLetters:input_type -> troupe.actor.v1.ListDeadLettersRequest
+	20, // 35: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:input_type -> troupe.actor.v1.ReplayDeadLettersRequest
+	22, // 36: troupe.actor.v1.VirtualActorService.DeleteActor:input_type -> troupe.actor.v1.DeleteActorRequest
+	24, // 37: troupe.actor.v1.VirtualActorService.ForgetType:input_type -> troupe.actor.v1.ForgetTypeRequest
+	26, // 38: troupe.actor.v1.VirtualActorService.Throttle:input_type -> troupe.actor.v1.ThrottleRequest
+	29, // 39: troupe.actor.v1.VirtualActorService.GetRun:input_type -> troupe.actor.v1.GetRunRequest
+	31, // 40: troupe.actor.v1.VirtualActorService.ListRuns:input_type -> troupe.actor.v1.ListRunsRequest
+	4,  // 41: troupe.actor.v1.VirtualActorService.ListTypes:output_type -> troupe.actor.v1.ListTypesResponse
+	6,  // 42: troupe.actor.v1.VirtualActorService.ListVirtualActors:output_type -> troupe.actor.v1.ListVirtualActorsResponse
+	12, // 43: troupe.actor.v1.VirtualActorService.DescribeActor:output_type -> troupe.actor.v1.DescribeActorResponse
+	14, // 44: troupe.actor.v1.VirtualActorService.GetActorStatus:output_type -> troupe.actor.v1.ActorStatus
+	16, // 45: troupe.actor.v1.VirtualActorService.ReadEvents:output_type -> troupe.actor.v1.ReadEventsResponse
+	19, // 46: troupe.actor.v1.VirtualActorService.ListDeadLetters:output_type -> troupe.actor.v1.ListDeadLettersResponse
+	21, // 47: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:output_type -> troupe.actor.v1.ReplayDeadLettersResponse
+	23, // 48: troupe.actor.v1.VirtualActorService.DeleteActor:output_type -> troupe.actor.v1.DeleteActorResponse
+	25, // 49: troupe.actor.v1.VirtualActorService.ForgetType:output_type -> troupe.actor.v1.ForgetTypeResponse
+	27, // 50: troupe.actor.v1.VirtualActorService.Throttle:output_type -> troupe.actor.v1.ThrottleResponse
+	30, // 51: troupe.actor.v1.VirtualActorService.GetRun:output_type -> troupe.actor.v1.GetRunResponse
+	32, // 52: troupe.actor.v1.VirtualActorService.ListRuns:output_type -> troupe.actor.v1.ListRunsResponse
+	41, // [41:53] is the sub-list for method output_type
+	29, // [29:41] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_troupe_actor_v1_virtual_proto_init() }

@@ -329,7 +329,7 @@ class ReadEventsRequest(_message.Message):
     def __init__(self, actor: _Optional[str] = ..., page_size: _Optional[int] = ..., **kwargs) -> None: ...
 
 class ReadEventsResponse(_message.Message):
-    __slots__ = ["events", "first", "last", "next"]
+    __slots__ = ["events", "first", "gaps", "last", "next"]
     class Entry(_message.Message):
         __slots__ = ["event", "sequence", "time_ms"]
         EVENT_FIELD_NUMBER: _ClassVar[int]
@@ -341,13 +341,15 @@ class ReadEventsResponse(_message.Message):
         def __init__(self, sequence: _Optional[int] = ..., time_ms: _Optional[int] = ..., event: _Optional[_Union[StoredPayload, _Mapping]] = ...) -> None: ...
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
+    GAPS_FIELD_NUMBER: _ClassVar[int]
     LAST_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     events: _containers.RepeatedCompositeFieldContainer[ReadEventsResponse.Entry]
     first: int
+    gaps: _containers.RepeatedCompositeFieldContainer[_actor_pb2.NumberGap]
     last: int
     next: int
-    def __init__(self, events: _Optional[_Iterable[_Union[ReadEventsResponse.Entry, _Mapping]]] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., next: _Optional[int] = ...) -> None: ...
+    def __init__(self, events: _Optional[_Iterable[_Union[ReadEventsResponse.Entry, _Mapping]]] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., gaps: _Optional[_Iterable[_Union[_actor_pb2.NumberGap, _Mapping]]] = ..., next: _Optional[int] = ...) -> None: ...
 
 class ReminderInfo(_message.Message):
     __slots__ = ["cron", "due_ms", "error", "interval_ms", "message", "name", "zone"]

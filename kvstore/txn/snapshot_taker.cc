@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/service/snapshot_keeper.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe::txn {

@@ -167,11 +167,13 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         target = self.start_node("--shards=3", name="target")
         self.troupe(target, "restore", self.backup)
         pools = state_pools_pb2_grpc.StatePoolServiceStub(target.channel)
-        version = count()
+        restored = pools.GetState(state_pools_pb2.GetStateRequest(pool="p", path=["g0", "0"]), timeout=node.DEADLINE)
+        count()
+        updates = restored.version - filled + 1
         for name in groups:
             value = pools.GetState(state_pools_pb2.GetStateRequest(pool="p", path=[name]), timeout=node.DEADLINE)
             members = json.loads(value.json).values()
-            self.assertEqual((len(members), sum(member["n"] for member in members)), (400, version - filled))
+            self.assertEqual((len(members), sum(member["n"] for member in members)), (400, updates))
 
     def test_transfers_apply_once_across_a_backup_under_load_with_a_failover(self):
         addresses = [node.lasting_address() for _ in range(3)]

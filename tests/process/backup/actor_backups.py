@@ -51,6 +51,7 @@ class ActorBackupCase(node.NodeTest):
 
     def kill_after(self, method, count, at, *arguments):
         """Runs the CLI, and kills it when the node has handled that many calls of the method."""
+        self.assertGreater(count, 0, method)
         calls = []
 
         def after(name):

@@ -111,7 +111,7 @@ class RestoreTest(actor_backups.ActorBackupCase):
         steps = []
         self.troupe(Relay(self, self.target, steps.append), "restore", self.backup)
         target = self.start_node("--shards=1", name="closed")
-        self.kill_after("RecordRestore", steps.count("RecordRestore"), target, "restore", self.backup)
+        self.kill_after("TrackActorRestore", steps.count("TrackActorRestore"), target, "restore", self.backup)
         self.assertIn("this is another one", self.troupe(target, "restore", self.later, "--again", code=5))
         self.troupe(target, "restore", self.backup, "--again")
         self.troupe(target, "get", "later", code=1)

@@ -151,17 +151,18 @@ class Node:
         self.channel = None
 
     def start(self, *flags, program=None, tracer=(), slow_disk=False, listen="127.0.0.1:0", await_ready=True,
-              descriptors=None, sync_ms=None, **popen):
+              descriptors=None, sync_ms=None, released=False, **popen):
         """Starts the node, under the command `tracer` if one is given, and waits until it serves. Its syncs can be held
         only with a `slow_disk`. `program` is an application to run in place of troupe-node. `descriptors` limits its
-        open files. With `sync_ms`, a sync takes that long and does not reach the disk."""
+        open files. With `sync_ms`, a sync takes that long and does not reach the disk. `released` says that
+        `program` is the previous release, which knows no `--tls-mode=off`."""
         assert self.process is None or self.process.poll() is not None, "it runs already"
         self.disconnect()
         self.address = self.pid = None
         if shards := os.environ.get("FORCED_SHARDS"):
             flags = (*(flag for flag in flags if not flag.startswith("--shards=")), "--shards=" + shards)
         beyond_loopback = not listen.startswith(("127.", "[::1]", "localhost"))
-        if beyond_loopback and not any(flag.startswith("--tls-") for flag in flags):
+        if beyond_loopback and not released and not any(flag.startswith("--tls-") for flag in flags):
             flags = (*flags, "--tls-mode=off")
         command = [*tracer, program or NODE, "--name=" + self.name, "--listen=" + listen,
                    "--data-dir=" + self.data_dir, *flags]

@@ -14,8 +14,9 @@ class MixedHistoryTest(HistoryTest):
         super().setUp()
 
     def restart(self, stopped, **options):
-        program = os.environ["OLD_PROGRAMS"] + "/troupe-node" if stopped.name in self.old_nodes else None
-        super().restart(stopped, program=program, **options)
+        if stopped.name in self.old_nodes:
+            options.update(program=os.environ["OLD_PROGRAMS"] + "/troupe-node", released=True)
+        super().restart(stopped, **options)
 
     def upgrade(self, member):
         self.old_nodes.remove(member.name)

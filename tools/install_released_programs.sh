@@ -20,11 +20,12 @@ build() (
   done
   cd "$sources"
   trap '"${TROUPE_BAZEL:-/usr/bin/bazel}" clean --expunge; rm -rf "$sources"' EXIT
-  tools/run_bazel.sh build --config=opt //apps:troupe-node //apps:troupe
+  # These programs only have to speak their protocols, and this build takes a third of the time.
+  tools/run_bazel.sh build --config=quick //apps:troupe-node //apps:troupe
   rm -rf "$release"
   mkdir -p "$release/python"
   cp -r clients/python/troupe "$release/python"
-  install bazel-bin/apps/{troupe-node,troupe} "$release"
+  install bazel-quick-bin/apps/{troupe-node,troupe} "$release"
 )
 
 # Other checkouts share the directory. Bazel's server must not inherit the lock.

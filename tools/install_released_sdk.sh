@@ -27,6 +27,8 @@ if [[ ! -e $release/clients ]]; then
   # These checks say nothing about today's nodes, and their races cannot be corrected any more.
   sed -i '/^for test in tests\//d' "$release/source/clients/python/check.sh"
   sed -i -E '/^npm (test|run lint)$/d' "$release/source/clients/typescript/check.sh"
+  # Without bytecode, each of the scenarios' many drivers would take twice as long to start.
+  sed -i 's/ --no-compile//' "$release/source/clients/python/check.sh"
   (cd "$release/source" && "$tools/install_sdk.sh" "$cache" "$2" "$release/installed" 8>&-)
   rm -rf "$release/source"
   mv "$release/kept" "$release/clients"

@@ -16,7 +16,7 @@ diff -r -x __init__.py -x __pycache__ "$out/generated" "$here/troupe/_proto" >/d
 "$here/pack.sh" "$out"
 wheel=("$out"/troupe_client-*.whl)
 python3 -m venv "$out/venv"
-"$bin/pip" install --quiet --disable-pip-version-check --no-compile \
+"$bin/pip" install --quiet --disable-pip-version-check \
   "${wheel[0]}[pydantic,testing]" pytest gevent fastapi uvicorn -r "$here/../../tools/lint_requirements.txt"
 
 cd "$here"

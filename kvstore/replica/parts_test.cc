@@ -662,6 +662,17 @@ TEST_F(CatchUpPacerTest, AnOutrunTransferIsReportedOnlyWhileWritesContinue) {
   EXPECT_TRUE(ReportsOutrunAfter(1));
 }
 
+TEST_F(CatchUpPacerTest, ANewLeaderReportsATransferThatItsLogHasAlreadyOutrun) {
+  Write(1);
+  raft_.Applied(LogIndex(2));
+  raft_.Compact(LogIndex(2));
+  CatchUpPacer successor(host_, peers_);
+  successor.OnTransferProgress(raft_, {.receiver = "3", .index = LogIndex(1)});
+  successor.Spend({.ordinary = kBudget});
+  successor.Tick(raft_, now_);
+  EXPECT_TRUE(reported_);
+}
+
 TEST_F(CatchUpPacerTest, TheGroupStatusTellsWhoNeedsASnapshot) {
   for (const MemberStatus& member : peers_.Group(raft_, now_).members) {
     EXPECT_EQ(member.needs_snapshot, member.id == Id(3));

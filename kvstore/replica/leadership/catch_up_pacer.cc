@@ -57,10 +57,14 @@ CatchUpPacer::CatchUpPacer(const ReplicaHost& host, const PeerTracker& peers)
 
 void CatchUpPacer::OnTransferProgress(const raft::Raft& raft, const TransferProgress& snapshot) {
   ForgetEarlierLeadership(raft);
-  if (snapshot.index < raft.log().start().index) return;
   for (const auto& [id, progress] : raft.progress()) {
     if (progress.state != raft::Progress::State::kSnapshot || host_.address_of(id) != snapshot.receiver) continue;
     if (outrun_.contains(id) && snapshot.index <= outrun_.at(id)) continue;
+    if (snapshot.index < raft.log().start().index) {
+      // Nothing has pinned the entries after this snapshot, because the leader has changed during the transfer.
+      if (!followers_.contains(id)) outrun_[id] = snapshot.index;
+      continue;
+    }
     // A transfer that starts again has a newer snapshot.
     if (followers_.contains(id) && followers_.at(id).pin.after() < snapshot.index) followers_.erase(id);
     const auto [entry, is_new] = followers_.try_emplace(id, *host_.pinned, snapshot.index);

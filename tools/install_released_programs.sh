@@ -20,7 +20,7 @@ build() (
   done
   cd "$sources"
   trap '"${TROUPE_BAZEL:-/usr/bin/bazel}" clean --expunge; rm -rf "$sources"' EXIT
-  # These programs only have to speak their protocols, and this build takes a third of the time.
+  # These programs only have to speak their protocols, so they need no optimized build.
   tools/run_bazel.sh build --config=quick //apps:troupe-node //apps:troupe
   rm -rf "$release"
   mkdir -p "$release/python"

@@ -61,7 +61,8 @@ void CatchUpPacer::OnTransferProgress(const raft::Raft& raft, const TransferProg
     if (progress.state != raft::Progress::State::kSnapshot || host_.address_of(id) != snapshot.receiver) continue;
     if (outrun_.contains(id) && snapshot.index <= outrun_.at(id)) continue;
     if (snapshot.index < raft.log().start().index) {
-      // Nothing has pinned the entries after this snapshot, because the leader has changed during the transfer.
+      // The entries after this snapshot are gone, for example because a change of leader has released their pin. If the
+      // follower has a pin, this is only late news of an earlier transfer.
       if (!followers_.contains(id)) outrun_[id] = snapshot.index;
       continue;
     }

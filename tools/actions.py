@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from bazel_tests import BAZEL, GATE_PROCESS_TESTS, SIMULATIONS, Tests, build, process_tests
+from bazel_tests import BAZEL, GATE_PROCESS_TESTS, Tests, build, process_tests
 from checkout import describe_commit
 from job import CORES, RUN_PROGRESS, Job, log_of
 
@@ -93,9 +93,20 @@ def released_programs(job: Job) -> str | None:
 
 
 def gcc_build(job: Job) -> None:
-    """Compiles the programs and tests that the steps before the sanitizers run: simulations and process tests."""
-    if build(job, "opt", "//apps:programs") and SIMULATIONS.build(job) and GATE_PROCESS_TESTS.build(job):
+    """Compiles what the process tests run, and what the packages contain."""
+    if build(job, "opt", "//apps:programs", "//deploy:library") and GATE_PROCESS_TESTS.build(job):
         job.passed += 1
+
+
+def build_neighbours(job: Job) -> None:
+    released_programs(job)
+    etcd_programs(job, "tools")
+
+
+def build_with_sanitizers(job: Job, tests: list[Tests]) -> None:
+    for selection in tests:
+        selection.build(job)
+    build(job, "asan", "//tests/fuzz")
 
 
 def random_seed_offset() -> int:

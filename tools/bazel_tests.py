@@ -24,10 +24,15 @@ def query(expression: str) -> list[str] | None:
     return None if done.returncode else done.stdout.splitlines()
 
 
-def build(job: Job, config: str, *targets: str) -> bool:
-    with job.line("build", " ".join(targets)):
-        command = ("tools/run_bazel.sh", "build", f"--config={config}", *targets)
-        return job.check("build", *command, progress=PROGRESS, cases=0)
+def flags_for(job: Job) -> tuple[str, ...]:
+    """An idle step fills the shared cache from an output directory of its own, and its tests may get little time."""
+    return ("--experimental_convenience_symlinks=ignore", "--test_timeout=86400") if job.idle else ()
+
+
+def build(job: Job, config: str, *arguments: str, summary: str = "") -> bool:
+    with job.line("build", summary or " ".join(arguments)):
+        command = ("tools/run_bazel.sh", "build", f"--config={config}", *flags_for(job), *arguments)
+        return job.check("idle-build" if job.idle else "build", *command, progress=PROGRESS, cases=0)
 
 
 def build_tests(job: Job, tags: str) -> None:
@@ -50,10 +55,8 @@ class Tests:
 
     def build(self, job: Job) -> bool:
         """Builds the tests without running any, so that no compiler competes with them later."""
-        with job.line("build", f"the tests of {self.targets}"):
-            flags = (f"--config={self.config}", "--build_tests_only", f"--test_tag_filters={self.tags}")
-            command = ("tools/run_bazel.sh", "build", *flags, "--", *self.targets.split())
-            return job.check("build", *command, progress=PROGRESS, cases=0)
+        return build(job, self.config, "--build_tests_only", f"--test_tag_filters={self.tags}", "--",
+                     *self.targets.split(), summary=f"--config={self.config}: the tests of {self.targets}")
 
     def __call__(self, job: Job, name: str = "", /, **environment: str) -> None:
         name, sanitized = name or job.name, self.config in ("asan", "tsan")
@@ -63,7 +66,7 @@ class Tests:
         events.unlink(missing_ok=True)
         setup = [f"--config={self.config}", *(f"--test_env={key}={value}" for key, value in environment.items())]
         flags = ["--build_tests_only", "--keep_going", "--test_output=summary", f"--local_test_jobs={at_once}",
-                 f"--build_event_json_file={events}", f"--test_tag_filters={self.tags}", *self.flags]
+                 f"--build_event_json_file={events}", f"--test_tag_filters={self.tags}", *flags_for(job), *self.flags]
         with job.line(name):
             command = ("tools/run_bazel.sh", "test", *setup, *flags, "--", *self.targets.split())
             status, _ = job.call(name, *command, progress=PROGRESS)
@@ -85,5 +88,7 @@ def process_tests(*names: str, config: str = "opt") -> Tests:
     return Tests(config, " ".join(f"//tests/process:{name}_test" for name in names))
 
 
-SIMULATIONS = Tests("opt", "//... -//tests/process/...", "gate,-mutants")
-GATE_PROCESS_TESTS = Tests("opt", "//tests/process/...", "gate")
+# The gate's own tests. Only the simulations can run on idle processor time, since their time is virtual.
+HELD_WORKERS = "//actor/testing:held_workers_gate_test"
+SIMULATIONS = Tests("opt", f"//... -//tests/process/... -{HELD_WORKERS}", "gate,-mutants", per_core=1)
+GATE_PROCESS_TESTS = Tests("opt", f"//tests/process/... {HELD_WORKERS}", "gate")

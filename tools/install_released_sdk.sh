@@ -25,8 +25,10 @@ if [[ ! -e $release/clients ]]; then
   git archive "$previous_commit" | tar -x -C "$release/source"
   cp -r "$release"/source/clients/{conformance,python} "$release/kept"
   # These checks say nothing about today's nodes, and their races cannot be corrected any more.
-  sed -i '/^for test in tests\//d' "$release/source/clients/python/check.sh"
+  sed -i -E '/^for test in tests\/|^"[$]bin\/ruff" /d; /^"[$]bin\/mypy" /,+1d' "$release/source/clients/python/check.sh"
   sed -i -E '/^npm (test|run lint)$/d' "$release/source/clients/typescript/check.sh"
+  sed -i -E '/^go (vet|run|test) /d' "$release"/source/{clients/go,bench/messaging}/check.sh
+  sed -i -E '/^dart (format|analyze) |^timeout 300 |test\/browser[.]dart/d' "$release/source/clients/dart/check.sh"
   # Without bytecode, each of the scenarios' many drivers would take twice as long to start.
   sed -i 's/ --no-compile//' "$release/source/clients/python/check.sh"
   (cd "$release/source" && "$tools/install_sdk.sh" "$cache" "$2" "$release/installed" 8>&-)

@@ -5,6 +5,7 @@ import dataclasses
 import os
 import re
 import shlex
+import signal
 import subprocess
 import sys
 import threading
@@ -40,11 +41,12 @@ def log_of(name: str) -> str:
     return Path(f".troupe/{name}.log").read_text(errors="replace")
 
 
-def start(command: tuple[str, ...], name: str, capture: bool) -> subprocess.Popen[str]:
+def start(command: tuple[str, ...], name: str, capture: bool, idle: bool) -> subprocess.Popen[str]:
     with open(f".troupe/{name}.log", "w") as log:
         stdout = subprocess.PIPE if capture else log
         # Through env, a command may begin with NAME=VALUE, and a missing program is an ordinary failure.
-        return subprocess.Popen(["env", *command], stdin=subprocess.DEVNULL, stdout=stdout, stderr=log, text=True)
+        return subprocess.Popen(["tools/when_idle.sh" if idle else "env", *command], stdin=subprocess.DEVNULL,
+                                stdout=stdout, stderr=log, text=True, start_new_session=idle)
 
 
 @dataclasses.dataclass
@@ -55,7 +57,8 @@ class Job:
     build_cache: str
     build_packages: list[str]
     flags: dict[str, str]  # those of ./run, without their dashes
-    background: bool = False
+    background: bool = False  # it prints no progress, because another step does
+    idle: bool = False  # its commands run through when_idle.sh
     passed: int = 0
     failed: int = 0
     skipped: int = 0
@@ -81,13 +84,18 @@ class Job:
         terminal = sys.stderr.isatty()
         period = 1 if terminal else float(os.environ.get("TROUPE_PROGRESS_SECONDS") or 30)
         stop_if_interrupted()
-        process = start(command, name, capture)
+        process = start(command, name, capture, self.idle)
         while True:
+            due = period - (time.monotonic() - self._started) % period
             try:
-                due = period - (time.monotonic() - self._started) % period
-                output, _ = process.communicate(timeout=None if self.background else due)
+                output, _ = process.communicate(timeout=min(due, 1))
                 break
             except subprocess.TimeoutExpired:
+                if self.idle and interrupted.is_set():
+                    # Ctrl-C does not reach a command in another session.
+                    os.killpg(process.pid, signal.SIGINT)
+                if self.background or due > 1:
+                    continue
                 states = re.findall(progress, log_of(name)[-20000:], re.MULTILINE) if progress else []
                 took = span(time.monotonic() - self._started)
                 say(f"{self._prefix} ...  {states[-1] if states else name} ({took})", end="" if terminal else "\n")

@@ -5,6 +5,8 @@ set -euo pipefail
 
 # The first bazel on the PATH may be Bazelisk, whose newer versions cannot build this workspace.
 command=("${TROUPE_BAZEL:-/usr/bin/bazel}")
+# Under when_idle.sh, the checkout's server is busy with other tests, and a second server would leave the idle session.
+[[ -z ${TROUPE_WHEN_IDLE:-} ]] || command+=(--batch --output_user_root="${XDG_CACHE_HOME:-$HOME/.cache}/bazel/troupe-idle")
 while [[ $1 == -* ]]; do
   command+=("$1")
   shift

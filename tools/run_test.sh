@@ -20,7 +20,7 @@ export TROUPE_CONTAINER_ENGINE=none  # container_test.sh has the cases with an e
 unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB TROUPE_IN_CONTAINER
 
 # Only these programs are found; above all there is no sudo unless a case brings it.
-for tool in bash cat chmod cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 realpath \
+for tool in bash cat chmod chrt cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 realpath \
   rm sed setsid setpriv sleep sort tail tar tee timeout tr awk find sha256sum xargs; do
   ln -s "$(PATH=/usr/bin:/bin command -v "$tool")" "bin/$tool"
 done
@@ -142,6 +142,15 @@ expect 'the runner prints the same progress' grep -qE '^\[2/2\] tests +\.\.\. +\
 stand_in bin/system-bazel <<<'trap "sleep 0.1; exit 8" INT; sleep 0.1; kill -INT 0'
 call setsid --wait ./run gate --only=tsan,lanes </dev/null
 expect 'Ctrl-C ends the gate, and fails no test' test "$status/$(cat out err | grep -c 'FAILED\|lanes')" = 130/0
+stand_in bin/system-bazel <<'BAZEL'
+trap 'echo interrupted >>idle.calls; exit 8' INT
+echo "$1 $(chrt --pid $$ | grep -o 'SCHED_.*')" >idle.calls
+kill -INT "$(cat runner.pid)"
+sleep 20
+BAZEL
+call bash -c 'echo $$ >runner.pid; exec ./run gate --only=seeds' </dev/null
+expect 'the seeds run in idle time, and Ctrl-C ends them too' \
+  test "$status/$(cat idle.calls)" = $'130/--batch SCHED_IDLE\ninterrupted'
 stand_in bin/system-bazel <<'BAZEL'
 for done in 1 2; do
   printf '\r\033[1A\033[K[%d / 9] 2 actions running\n    Compiling a.cc; 7s local\n' "$done"

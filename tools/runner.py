@@ -1,17 +1,18 @@
 """Runs steps of steps.py, and prints their times and counts. ./run starts it: runner.py yes|no VERB ARGUMENT..."""
 
-import concurrent.futures
 import itertools
 import signal
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from job import Job, UsageError, interrupted, say, span, stop_if_interrupted
 from plan import Plan, make_plan
 from report import print_times
+from steps import Step
 
 
 def prepare(plan: Plan, assume_yes: str) -> list[str]:
@@ -25,13 +26,36 @@ def prepare(plan: Plan, assume_yes: str) -> list[str]:
 
 
 def rows_of_times(plan: Plan, jobs: list[Job]) -> Iterator[tuple[str, str, float]]:
-    """A row for each progress line. A step of the gate gets a row with its sum, and its lines are indented below."""
-    for name, group in itertools.groupby(zip(plan.steps, jobs, strict=False), key=lambda pair: pair[0].part_of):
+    """A row for each progress line. A step of the gate gets a row with its sum, and its lines are indented below.
+
+    The sum leaves out the idle parts, whose time overlaps that of other steps."""
+    for name, group in itertools.groupby(zip(plan.steps, jobs, strict=True), key=lambda pair: pair[0].part_of):
         parts = [job for _, job in group]
-        rows = [row for job in parts for row in job.times]
         if name:
-            yield name, "FAILED" if any(job.failed for job in parts) else "ok", sum(took for _, _, took in rows)
-        yield from ((f"  {line}" if name else line, verdict, took) for line, verdict, took in rows)
+            took = sum(seconds for job in parts if not job.background for _, _, seconds in job.times)
+            yield name, "FAILED" if any(job.failed for job in parts) else "ok", took
+        for job in parts:
+            for line, verdict, took in job.times:
+                yield ("  " if name else "") + line + (" (idle)" if job.idle else ""), verdict, took
+
+
+def run_steps(steps: list[Step], jobs: list[Job]) -> None:
+    with ThreadPoolExecutor() as background, ThreadPoolExecutor(max_workers=1) as idle_time:
+        work = list(zip(steps, jobs, strict=True))
+        started = {step.name: idle_time.submit(step.run, job) for step, job in work if step.idle}
+        for step, job in work:
+            if step.after in started:
+                with job.line("wait", f"for the step {step.after}"):
+                    started[step.after].result()
+            if step.background:
+                started[step.name] = background.submit(step.run, job)
+            elif not step.idle:
+                step.run(job)
+            stop_if_interrupted()
+            if step.essential and job.failed:
+                break
+    for future in started.values():
+        future.result()
 
 
 def run(assume_yes: str, verb: str, *arguments: str) -> int:
@@ -39,21 +63,11 @@ def run(assume_yes: str, verb: str, *arguments: str) -> int:
     plan = make_plan(verb, list(arguments))
     cache, build_cache, packages = prepare(plan, assume_yes)
     times = [("packages", "ok", time.monotonic() - started)]
-    jobs, beside = [], []
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        for number, step in enumerate(plan.steps, start=2):
-            position = f"[{number}/{len(plan.steps) + 1}]"
-            job = Job(step.name, position, cache, build_cache, packages.split(), plan.flags, step.background)
-            jobs.append(job)
-            if step.background:
-                beside.append(pool.submit(step.run, job))
-            else:
-                step.run(job)
-            stop_if_interrupted()
-            if step.essential and job.failed:
-                break
-    for future in beside:
-        future.result()
+    alone = all(step.idle for step in plan.steps)
+    jobs = [Job(step.name, f"[{number}/{len(plan.steps) + 1}]", cache, build_cache, packages.split(), plan.flags,
+                background=step.background or (step.idle and not alone), idle=step.idle)
+            for number, step in enumerate(plan.steps, start=2)]
+    run_steps(plan.steps, jobs)
 
     passed, failed, skipped = map(sum, zip(*((job.passed, job.failed, job.skipped) for job in jobs), strict=True))
     if plan.if_no_case and not (passed or failed or (skipped and verb == "test")):
@@ -64,7 +78,7 @@ def run(assume_yes: str, verb: str, *arguments: str) -> int:
     if verb == "long":
         print(f"{counts}, after {span(took)}")
     elif verb != "setup":
-        if any(job.name == "tests" for job in jobs):
+        if any(job.name == "tests" and job.times for job in jobs):
             print_times(Path(".troupe/tests.events.json"))
         if plan.note:
             print(f"\n{plan.note}")

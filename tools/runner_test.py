@@ -50,13 +50,16 @@ class RunnerCase(unittest.TestCase):
     def patch(self, name, value):
         self.enterContext(mock.patch(name, value))
 
-    def start(self, command, name, capture):
+    def start(self, command, name, capture, idle):
         if name == "clone":
-            return real_start(command, name, capture)
+            return real_start(command, name, capture, idle)
         self.calls.append(line := " ".join(command))
+        if idle:
+            self.idle_calls.append(line)
         if events := re.search(r"--build_event_json_file=(\S+)", line):
-            write(".troupe/test.xml", f"<testsuites>{self.cases}</testsuites>")
-            result = {"status": "PASSED", "testActionOutput": [{"name": "test.xml", "uri": ".troupe/test.xml"}]}
+            # An idle step runs beside the others.
+            write(report := f".troupe/{'idle' if idle else 'test'}.xml", f"<testsuites>{self.cases}</testsuites>")
+            result = {"status": "PASSED", "testActionOutput": [{"name": "test.xml", "uri": report}]}
             event = {"id": {"testResult": {"label": "//a:b"}}, "testResult": result | self.result}
             write(events[1], "\n".join(map(json.dumps, [event, *self.more_events])))
         reply = [reply for part, reply in self.replies.items() if part in line][-1]
@@ -65,7 +68,7 @@ class RunnerCase(unittest.TestCase):
         return mock.NonCallableMock(returncode=status, communicate=lambda timeout: (output, None))
 
     def call(self, arguments, status=0, says="", ends=None):
-        self.calls, output = [], io.StringIO()
+        self.calls, self.idle_calls, output = [], [], io.StringIO()
         with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
             actual = runner.main(["no", *arguments.split()])
         self.output = output.getvalue()
@@ -350,6 +353,31 @@ class GateTest(RunnerCase):
                 ("packages", "ok"), ("ci", "FAILED"), ("build", "ok"), ("seeds", "ok"), ("processes", "ok"),
                 ("sdks", "ok"), ("neighbours", "ok"), ("sanitizers", "ok")])
 
+    def test_it_compiles_and_simulates_in_idle_time_and_waits_only_for_what_it_needs(self):
+        ci_has_begun, etcd_has_run = threading.Event(), threading.Event()
+        self.replies |= {
+            ".ci/run": lambda _: ci_has_begun.set(),
+            "//apps:programs": lambda _: self.assertTrue(ci_has_begun.wait(60)),
+            ":etcd_porcupine_test": lambda _: etcd_has_run.set(),
+            "build --config=asan": lambda _: self.assertTrue(etcd_has_run.wait(60)),
+            "fuzz/fuzz": (0, "one"),
+        }
+        self.call("gate", says="\n  seeds (idle) ")
+
+        def first(part):
+            return next(index for index, call in enumerate(self.calls) if part in call)
+
+        self.assertLess(first("//apps:programs"), first("sync --file-system"))
+        self.assertLess(first("build --config=tsan"), first("test --config=asan"))
+        [tests] = [call for call in self.idle_calls if "run_bazel.sh test" in call]
+        self.assertRegex(tests, "TROUPE_SEED_OFFSET.* -//tests/process/... ")
+        for call in self.calls:
+            self.assertEqual("symlinks=ignore" in call, "run_bazel.sh" in call and call in self.idle_calls, call)
+
+    def test_a_failure_of_an_idle_step_fails_the_gate(self):
+        self.replies["TROUPE_SEED_OFFSET"] = (1, "ERROR: no")
+        self.call("gate --only=seeds,nodes", 1, ends=".* 1 failed")
+
     def test_the_counts_of_ci_are_added_up(self):
         self.replies[".ci/run"] = (0, "5 passed, 0 failed\n2 passed, 0 failed, 1 skipped")
         self.call("gate --only=ci", ends="7 passed, 0 failed, 1 skipped")
@@ -357,7 +385,7 @@ class GateTest(RunnerCase):
     def test_a_step_or_a_part_runs_alone(self):
         self.call("gate --only=lanes,neighbours")
         self.assert_called("--config=tsan")
-        self.assert_called("install_released_programs.sh .troupe$")
+        self.assertIn("tools/install_released_programs.sh .troupe", self.idle_calls)
         self.assert_called("=OLD_PROGRAMS=/output ", 2)
         self.assert_called(":console_test")
         self.assert_called("--config=asan|.ci/run", 0)

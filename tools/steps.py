@@ -21,6 +21,10 @@ class Step:
     run: Callable[[Job], object]
     packages: str = "test"  # the groups for_NAME of packages.sh that it needs besides for_build
     background: bool = False  # it runs beside the later steps, so it must not call Bazel
+    # Idle steps begin with the run, one after the other, and get only the processor time that the other steps leave.
+    # So they suit compilers and simulations, but nothing that has a deadline.
+    idle: bool = False
+    after: str = ""  # the idle step that builds what this one needs; without that, this one builds it itself
     essential: bool = False  # the later steps run only if it succeeds
     part_of: str = ""  # the step of the gate that it belongs to
 
@@ -92,15 +96,19 @@ def gate_step(name: str, *parts: Step) -> list[Step]:
     return [dataclasses.replace(part, part_of=name) for part in parts]
 
 
+ASAN = Tests("asan", tags=f"{ORDINARY},quick,-noasan")
+TSAN_ACTORS = Tests("tsan", SUITES["actor"], "-notsan,-gate,-manual,-external")
+TSAN_LANES = Tests("tsan", "//cluster/transport/... //server/rpc/...")
+
 # Each test runs once, in the build that tells the most about it. Only the sanitizers repeat tests, and schedule_test.py
-# checks that. Nothing compiles or simulates while a process test runs.
+# checks that. Process tests wait for much of their time, and the idle steps compile and simulate meanwhile.
 GATE = [
     *gate_step("ci", Step("ci", actions.ci, "test lint quick")),
-    *gate_step("build", Step("build", actions.gcc_build)),
-    *gate_step("seeds", Step("seeds", partial(actions.search, tests=SIMULATIONS))),
+    *gate_step("build", Step("build", actions.gcc_build, idle=True)),
+    *gate_step("seeds", Step("seeds", partial(actions.search, tests=SIMULATIONS), idle=True)),
     *gate_step(
         "processes",
-        Step("nodes", actions.gate_process_tests, "test partitions"),
+        Step("nodes", actions.gate_process_tests, "test partitions", after="build"),
         Step("porcupine", partial(with_go_program, installer="tests/porcupine/install.sh"), "test go partitions"),
         Step("readme", checks("./run demo, and the README's commands with its programs", {
             "demo": "./run demo --yes",
@@ -111,17 +119,20 @@ GATE = [
     *gate_step("sdks", Step("sdks", sdks.test_all, "test sdks partitions")),
     *gate_step(
         "neighbours",
-        Step("mixed", actions.mixed_cluster, "test go partitions"),
+        Step("peers", actions.build_neighbours, "test quick go", idle=True),
+        Step("mixed", actions.mixed_cluster, "test go partitions", after="peers"),
         Step("etcd", actions.etcd, "test go partitions etcd"),
         Step("console", process_tests("console", "console_data", "console_orders", "prometheus", "etcd_import"),
              "test looks"),
     ),
     *gate_step(
         "sanitizers",
-        Step("asan", Tests("asan", tags=f"{ORDINARY},quick,-noasan"), "test quick sanitizers"),
+        Step("instrument", partial(actions.build_with_sanitizers, tests=[ASAN, TSAN_ACTORS, TSAN_LANES]),
+             "test quick sanitizers", idle=True),
+        Step("asan", ASAN, "test quick sanitizers", after="instrument"),
         Step("fuzz", actions.fuzz, "quick sanitizers"),
-        Step("tsan", Tests("tsan", SUITES["actor"], "-notsan,-gate,-manual,-external")),
-        Step("lanes", Tests("tsan", "//cluster/transport/... //server/rpc/...")),
+        Step("tsan", TSAN_ACTORS),
+        Step("lanes", TSAN_LANES),
     ),
 ]
 

@@ -104,9 +104,8 @@ def build_neighbours(job: Job) -> None:
 
 
 def build_with_sanitizers(job: Job, tests: list[Tests]) -> None:
-    for selection in tests:
-        selection.build(job)
-    build(job, "asan", "//tests/fuzz")
+    if all(selection.build(job) for selection in tests):
+        build(job, "asan", "//tests/fuzz")
 
 
 def random_seed_offset() -> int:

@@ -26,13 +26,13 @@ def query(expression: str) -> list[str] | None:
 
 def flags_for(job: Job) -> tuple[str, ...]:
     """An idle step fills the shared cache from an output directory of its own, and its tests may get little time."""
-    return ("--experimental_convenience_symlinks=ignore", "--test_timeout=86400") if job.idle else ()
+    return ("--experimental_convenience_symlinks=ignore", "--test_timeout=7200") if job.idle else ()
 
 
 def build(job: Job, config: str, *arguments: str, summary: str = "") -> bool:
     with job.line("build", summary or " ".join(arguments)):
         command = ("tools/run_bazel.sh", "build", f"--config={config}", *flags_for(job), *arguments)
-        return job.check("idle-build" if job.idle else "build", *command, progress=PROGRESS, cases=0)
+        return job.check(f"{job.name}.build" if job.idle else "build", *command, progress=PROGRESS, cases=0)
 
 
 def build_tests(job: Job, tags: str) -> None:

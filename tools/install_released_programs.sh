@@ -11,29 +11,28 @@ mkdir -p "$1"
 release=$(cd "$1" && pwd)/release-$previous_release
 
 build() (
-  sources=$(mktemp -d)
-  trap 'rm -rf "$sources"' EXIT
-  git archive "$previous_commit" | tar -x -C "$sources"
-  mkdir "$sources/.troupe"
+  tools=$PWD/tools scratch=$(mktemp -d)
+  trap 'chmod -R u+w "$scratch"; rm -rf "$scratch"' EXIT
+  mkdir -p "$scratch/sources/.troupe"
+  git archive "$previous_commit" | tar -x -C "$scratch/sources"
   for settings in .troupe/{cache,compiler}.bazelrc; do
-    [[ ! -f $settings ]] || cp "$settings" "$sources/.troupe"
+    [[ ! -f $settings ]] || cp "$settings" "$scratch/sources/.troupe"
   done
-  cd "$sources"
-  trap '"${TROUPE_BAZEL:-/usr/bin/bazel}" clean --expunge; rm -rf "$sources"' EXIT
+  cd "$scratch/sources"
   # These programs only have to speak their protocols, so they need no optimized build.
-  tools/run_bazel.sh build --config=quick //apps:troupe-node //apps:troupe
+  "$tools/run_bazel.sh" --batch --output_base="$scratch/output" build --config=quick //apps:troupe-node //apps:troupe
   rm -rf "$release"
   mkdir -p "$release/python"
   cp -r clients/python/troupe "$release/python"
   install bazel-quick-bin/apps/{troupe-node,troupe} "$release"
 )
 
-# Other checkouts share the directory. Bazel's server must not inherit the lock.
+# Other checkouts share the directory.
 exec 8>"$release.lock"
 flock 8
 if [[ ! -e $release/complete ]]; then
   require_history
-  build >&2 8>&-
+  build >&2
   touch "$release/complete"
 fi
 echo "$release"

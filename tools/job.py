@@ -17,10 +17,20 @@ UNAVAILABLE = 3  # the exit code of a script that cannot work on this machine, a
 CORES = len(os.sched_getaffinity(0))
 RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
 interrupted = threading.Event()
+awaiting_idle_steps = threading.Event()  # while it is set, no other step prints progress, so those do
+idle_sessions: set[int] = set()  # of the commands that run through when_idle.sh
 
 
 class UsageError(Exception):
     """Ends ./run with exit code 2."""
+
+
+def interrupt() -> None:
+    """Lets no further command start. Also stops the idle ones, whose sessions get no signal from the terminal."""
+    interrupted.set()
+    for session in idle_sessions.copy():
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(session, signal.SIGINT)
 
 
 def stop_if_interrupted() -> None:
@@ -57,7 +67,7 @@ class Job:
     build_cache: str
     build_packages: list[str]
     flags: dict[str, str]  # those of ./run, without their dashes
-    background: bool = False  # it prints no progress, because another step does
+    background: bool = False
     idle: bool = False  # its commands run through when_idle.sh
     passed: int = 0
     failed: int = 0
@@ -85,20 +95,21 @@ class Job:
         period = 1 if terminal else float(os.environ.get("TROUPE_PROGRESS_SECONDS") or 30)
         stop_if_interrupted()
         process = start(command, name, capture, self.idle)
+        if self.idle:
+            idle_sessions.add(process.pid)
         while True:
-            due = period - (time.monotonic() - self._started) % period
             try:
-                output, _ = process.communicate(timeout=min(due, 1))
+                due = period - (time.monotonic() - self._started) % period
+                output, _ = process.communicate(timeout=None if self.background else due)
                 break
             except subprocess.TimeoutExpired:
-                if self.idle and interrupted.is_set():
-                    # Ctrl-C does not reach a command in another session.
-                    os.killpg(process.pid, signal.SIGINT)
-                if self.background or due > 1:
+                if self.idle and not awaiting_idle_steps.is_set():
                     continue
                 states = re.findall(progress, log_of(name)[-20000:], re.MULTILINE) if progress else []
                 took = span(time.monotonic() - self._started)
                 say(f"{self._prefix} ...  {states[-1] if states else name} ({took})", end="" if terminal else "\n")
+        if self.idle:
+            idle_sessions.remove(process.pid)
         stop_if_interrupted()
         return process.returncode, (output or "").strip()
 

@@ -124,8 +124,11 @@ packages() {
     say "note: building with GCC; with Clang and lld ${llvm_versions[-1]} to ${llvm_versions[0]}, it takes half the time"
   fi
   select_cache
-  select_compiler >.troupe/compiler.bazelrc
+  select_compiler | replace_file .troupe/compiler.bazelrc
 }
+
+# Writes stdin to the file $1 in one step, because the gate's idle steps read Bazel's settings at any time.
+replace_file() { cat >"$1.$$" && mv "$1.$$" "$1"; }
 
 # Prints the newest Clang that is installed together with its linker, if any.
 installed_clang() {
@@ -157,7 +160,7 @@ select_cache() {
   cache_root=${TROUPE_CACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/troupe}
   if [[ $cache_root != off ]]; then
     if build_cache=$(tools/build_cache.sh "$cache_root/build" "$max_mib" "${for_build[@]}" 2>.troupe/cache.log); then
-      printf 'build --disk_cache="%s"\n' "${build_cache//[\\\"]/\\&}" >"$rc"
+      printf 'build --disk_cache="%s"\n' "${build_cache//[\\\"]/\\&}" | replace_file "$rc"
       return
     fi
     say "note: building without a cache: ${cache_root@Q} is not usable (see .troupe/cache.log); set TROUPE_CACHE_DIR"

@@ -145,12 +145,15 @@ expect 'Ctrl-C ends the gate, and fails no test' test "$status/$(cat out err | g
 stand_in bin/system-bazel <<'BAZEL'
 trap 'echo interrupted >>idle.calls; exit 8' INT
 echo "$1 $(chrt --pid $$ | grep -o 'SCHED_.*')" >idle.calls
-kill -INT "$(cat runner.pid)"
-sleep 20
+kill "-$SIGNAL" "$(cat runner.pid)"
+for _ in {1..200}; do sleep 0.1; done
 BAZEL
-call bash -c 'echo $$ >runner.pid; exec ./run gate --only=seeds' </dev/null
-expect 'the seeds run in idle time, and Ctrl-C ends them too' \
-  test "$status/$(cat idle.calls)" = $'130/--batch SCHED_IDLE\ninterrupted'
+for signal in 1 2 15; do
+  SIGNAL=$signal call bash -c 'echo $$ >runner.pid; exec ./run gate --only=seeds' </dev/null 2>/dev/null
+  timeout 20 bash -c 'until grep -q interrupted idle.calls; do sleep 0.1; done' || true
+  expect "the seeds run in idle time, and signal $signal to the gate ends them too" \
+    test "$status/$(cat idle.calls)" = "$((128 + signal))/--batch SCHED_IDLE"$'\ninterrupted'
+done
 stand_in bin/system-bazel <<'BAZEL'
 for done in 1 2; do
   printf '\r\033[1A\033[K[%d / 9] 2 actions running\n    Compiling a.cc; 7s local\n' "$done"

@@ -6,10 +6,10 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
-from job import Job, UsageError, interrupted, say, span, stop_if_interrupted
+from job import Job, UsageError, awaiting_idle_steps, interrupt, say, span, stop_if_interrupted
 from plan import Plan, make_plan
 from report import print_times
 from steps import Step
@@ -32,29 +32,44 @@ def rows_of_times(plan: Plan, jobs: list[Job]) -> Iterator[tuple[str, str, float
     for name, group in itertools.groupby(zip(plan.steps, jobs, strict=True), key=lambda pair: pair[0].part_of):
         parts = [job for _, job in group]
         if name:
-            took = sum(seconds for job in parts if not job.background for _, _, seconds in job.times)
+            took = sum(seconds for job in parts if not job.idle for _, _, seconds in job.times)
             yield name, "FAILED" if any(job.failed for job in parts) else "ok", took
         for job in parts:
             for line, verdict, took in job.times:
                 yield ("  " if name else "") + line + (" (idle)" if job.idle else ""), verdict, took
 
 
-def run_steps(steps: list[Step], jobs: list[Job]) -> None:
+def await_idle_step(future: Future[object]) -> None:
+    awaiting_idle_steps.set()
+    try:
+        future.result()
+    finally:
+        awaiting_idle_steps.clear()
+
+
+def run_steps(work: list[tuple[Step, Job]]) -> None:
     with ThreadPoolExecutor() as background, ThreadPoolExecutor(max_workers=1) as idle_time:
-        work = list(zip(steps, jobs, strict=True))
-        started = {step.name: idle_time.submit(step.run, job) for step, job in work if step.idle}
-        for step, job in work:
-            if step.after in started:
-                with job.line("wait", f"for the step {step.after}"):
-                    started[step.after].result()
-            if step.background:
-                started[step.name] = background.submit(step.run, job)
-            elif not step.idle:
-                step.run(job)
-            stop_if_interrupted()
-            if step.essential and job.failed:
-                break
-    for future in started.values():
+        idle = {step.name: idle_time.submit(step.run, job) for step, job in work if job.idle}
+        beside = []
+        try:
+            for step, job in work:
+                if step.after in idle:
+                    with job.line("wait", f"for the step {step.after}"):
+                        await_idle_step(idle[step.after])
+                if step.background:
+                    beside.append(background.submit(step.run, job))
+                elif not job.idle:
+                    step.run(job)
+                stop_if_interrupted()
+                if step.essential and job.failed:
+                    break
+            for future in idle.values():
+                await_idle_step(future)
+        except Exception:
+            # Otherwise the error would show only after all idle steps have ended.
+            interrupt()
+            raise
+    for future in beside:
         future.result()
 
 
@@ -63,11 +78,12 @@ def run(assume_yes: str, verb: str, *arguments: str) -> int:
     plan = make_plan(verb, list(arguments))
     cache, build_cache, packages = prepare(plan, assume_yes)
     times = [("packages", "ok", time.monotonic() - started)]
-    alone = all(step.idle for step in plan.steps)
+    # Idle steps pass on what they build through Bazel's disk cache. Without one, they run in turn with the others.
+    has_disk_cache = build_cache != cache
     jobs = [Job(step.name, f"[{number}/{len(plan.steps) + 1}]", cache, build_cache, packages.split(), plan.flags,
-                background=step.background or (step.idle and not alone), idle=step.idle)
+                step.background, idle=step.idle and has_disk_cache)
             for number, step in enumerate(plan.steps, start=2)]
-    run_steps(plan.steps, jobs)
+    run_steps(list(zip(plan.steps, jobs, strict=True)))
 
     passed, failed, skipped = map(sum, zip(*((job.passed, job.failed, job.skipped) for job in jobs), strict=True))
     if plan.if_no_case and not (passed or failed or (skipped and verb == "test")):
@@ -98,7 +114,17 @@ def main(arguments: list[str]) -> int:
         return 130
 
 
+def die_of(number: int, _frame: object) -> None:
+    interrupt()
+    signal.signal(number, signal.SIG_DFL)
+    signal.raise_signal(number)
+
+
 if __name__ == "__main__":
     # Ctrl-C also reaches the running commands, which get the time to clean up.
-    signal.signal(signal.SIGINT, lambda *_: interrupted.set())
+    signal.signal(signal.SIGINT, lambda *_: interrupt())
+    for number in (signal.SIGHUP, signal.SIGTERM):
+        # nohup ignores a hangup.
+        if signal.getsignal(number) == signal.SIG_DFL:
+            signal.signal(number, die_of)
     sys.exit(main(sys.argv[1:]))

@@ -374,6 +374,12 @@ class GateTest(RunnerCase):
         for call in self.calls:
             self.assertEqual("symlinks=ignore" in call, "run_bazel.sh" in call and call in self.idle_calls, call)
 
+    def test_without_a_disk_cache_no_step_is_idle(self):
+        self.patch("runner.prepare", lambda *_: [".troupe", ".troupe", ""])
+        self.call("gate --only=build,nodes")
+        self.assert_called("//apps:programs")
+        self.assertEqual(self.idle_calls, [])
+
     def test_a_failure_of_an_idle_step_fails_the_gate(self):
         self.replies["TROUPE_SEED_OFFSET"] = (1, "ERROR: no")
         self.call("gate --only=seeds,nodes", 1, ends=".* 1 failed")

@@ -5,8 +5,8 @@ set -euo pipefail
 
 # Linux shares the cores equally between sessions, whatever the priority of their processes, unless this says otherwise.
 if [[ -e /proc/self/autogroup ]]; then
-  sleep 0.1  # only root may write this file more than ten times a second
-  echo 19 >/proc/self/autogroup
+  # The kernel allows ten such writes a second, for all users but root together.
+  for _ in {1..50}; do echo 19 >/proc/self/autogroup && break; sleep 0.1; done
 fi
 export TROUPE_WHEN_IDLE=yes
 exec chrt --idle 0 env "$@"

@@ -291,9 +291,10 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
       if (absl::IsResourceExhausted(admitted) && replica::RenewsLeases(request)) p.notifier.OnRenewalsDelayed(now);
       reply(std::move(admitted));
     } else if (p.leads()) {
-      p.parked.Add(std::move(request), std::move(reply), now);
+      const bool applied_earlier_terms = p.raft->log().Matches(p.state.applied_index(), p.raft->term());
+      p.parked.Add(std::move(request), std::move(reply), now, applied_earlier_terms);
     } else {
-      p.proposals.Add(std::move(request), std::move(reply));
+      p.parked.PassOn(std::move(request), std::move(reply));
     }
   }
   Advance(context);

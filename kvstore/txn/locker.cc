@@ -16,6 +16,13 @@ constexpr int kMaxOutages = 2;
 
 bool IsUnanswered(const absl::Status& error) { return absl::IsUnknown(error) || absl::IsDeadlineExceeded(error); }
 
+// Whether the shard may hold the attempt's Lock, or have it in its queue. kConflict and kBusy do not rule that out: the
+// router sends a Lock again when the leader changes, and passes on the first answer that it gets.
+bool NeedsRelease(const absl::StatusOr<Outcomes>& answer) {
+  if (answer.ok()) return !HasProgress(answer, TxnProgress::kDone);
+  return IsUnanswered(answer.status()) || absl::IsCancelled(answer.status());
+}
+
 bool HasOnlyYielded(const LockRound& round) {
   const size_t waiting = std::ranges::count(round.answers, absl::StatusCode::kCancelled,
                                             [](const auto& answer) { return answer.status().code(); });
@@ -83,10 +90,8 @@ Future<LockAnswers> Locker::SendLocks(const LockRequest& request, LockRound& rou
 void Locker::Release(const LockRequest& request, const LockRound& round) {
   attempts_.End(round.attempt);
   for (size_t i = 0; i < round.answers.size(); ++i) {
-    const absl::Status& status = round.answers[i].status();
-    if (round.Has(i, TxnProgress::kLocked) || IsUnanswered(status) || absl::IsCancelled(status)) {
+    if (NeedsRelease(round.answers[i]))
       (void)resolver_.Release(request.parts[i].shard, round.attempt, request.call.traceparent);
-    }
   }
 }
 

@@ -1,6 +1,9 @@
 // Who waits for whom, who yields and who is refused, on whole nodes.
+#include <algorithm>
+#include <iterator>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -218,6 +221,32 @@ TEST_F(LockOrderTest, ADeadCoordinatorHoldsUpAQueueOnlyOnce) {
   Run(Milliseconds(10));
   cluster_.Kill("n2");
   EXPECT_EQ(End(Queue(Add(b_) + Add(c_), Seconds(3))).status(), absl::OkStatus());
+}
+
+// The parameters are the round trip, the time of a sync, and when the handover begins, all in milliseconds.
+class HandoverTest : public LockOrderTest, public testing::WithParamInterface<std::tuple<int, int, int>> {};
+
+INSTANTIATE_TEST_SUITE_P(AtManyMoments, HandoverTest,
+                         testing::Combine(testing::Values(2, 10), testing::Values(2, 12, 20),
+                                          testing::Values(60, 150, 200)));
+
+// A Lock can reach the new leader twice: one waits for the election and enters the log, and the other joins the queue.
+// If either outlasted its attempt, it would keep its key locked for a second, until a resolver clears it.
+TEST_P(HandoverTest, NoLockOutlastsItsAttempt) {
+  const auto [round_trip, sync, delay] = GetParam();
+  const std::vector<std::string> nodes = {"n1", "n2", "n3"};
+  StartThree();
+  Run(Seconds(30));
+  cluster_.SetRoundTrip(Milliseconds(round_trip));
+  for (const std::string& node : nodes) cluster_.sync_times[node] = Milliseconds(sync);
+  const std::string leader = LeaderOf(1);
+  std::vector<Pending<kv::v1::TxnResponse>> all;
+  for (const std::string& node : nodes) std::ranges::move(CrowdOnB(10, node, Seconds(30)), std::back_inserter(all));
+  Run(Milliseconds(delay));
+  cluster_.node(leader)->HandOver(Seconds(2)).Then([](const absl::Status& status) { EXPECT_TRUE(status.ok()); });
+  for (const auto& each : all) EXPECT_EQ(End(each).status(), absl::OkStatus());
+  Run(Seconds(2));
+  for (const std::string& node : nodes) EXPECT_EQ(cluster_.node(node)->transactions().counters().resolved, 0) << node;
 }
 
 TEST_F(LockOrderTest, ATransactionHoldsNothingWhileOneOfItsShardsIsAway) {

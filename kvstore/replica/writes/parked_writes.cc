@@ -21,9 +21,9 @@ constexpr size_t kFrontOfLockQueue = 1;
 
 }  // namespace
 
-void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now) {
+void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now, bool applied_earlier_terms) {
   if (request.part != nullptr && !request.Is(TxnPart::Phase::kLock))
-    return AddEnd(std::move(request), std::move(reply));
+    return AddEnd(std::move(request), std::move(reply), applied_earlier_terms);
   // The waiters that an end has just freed go first, or a stream of new requests could starve them.
   if (size() > 0) Wake(now);
   if (request.part == nullptr && !locks_.Blocks(request) && !IsClaimed(request)) {
@@ -52,14 +52,14 @@ ParkedWrites::Entry ParkedWrites::MakeWaiter(WriteKeys&& request, Reply<Outcomes
                                                  .gives_up = gives_up});
 }
 
-void ParkedWrites::AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply) {
+void ParkedWrites::AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply, bool applied_earlier_terms) {
   const TxnPart& part = *request.part;
   const Intent* const intent = locks_.Find(part.attempt);
   const bool releases = part.phase == TxnPart::Phase::kRelease;
   if (releases) {
     const bool cancelled = CancelWaitingLocks(part);
     // If the attempt's Lock never reached the log, there is nothing to release, and no log entry is needed.
-    if (cancelled && intent == nullptr && !claims_->locking.contains(part.attempt)) {
+    if (cancelled && applied_earlier_terms && intent == nullptr && !claims_->locking.contains(part.attempt)) {
       return reply(OnlyProgress(TxnProgress::kNoIntent));
     }
   }
@@ -98,10 +98,14 @@ void ParkedWrites::Park(const Entry& waiter, Instant now) {
 void ParkedWrites::Pass(const Entry& waiter) {
   queue_.Erase(waiter);
   waiter->span.End();
+  PassOn(std::move(waiter->request), std::move(waiter->reply));
+}
+
+void ParkedWrites::PassOn(WriteKeys&& request, Reply<Outcomes>&& reply) {
   // The retry of a committed transaction only fetches its outcomes. It locks nothing, so nobody should wait for it.
-  const bool takes_locks = waiter->request.part != nullptr && !state_.HasAnswered(waiter->request.id);
-  ClaimGuard claim = takes_locks ? ClaimRows(waiter->request) : nullptr;
-  proposals_.Add(std::move(waiter->request), std::move(waiter->reply), std::move(claim));
+  const bool takes_locks = request.Is(TxnPart::Phase::kLock) && !state_.HasAnswered(request.id);
+  ClaimGuard claim = takes_locks ? ClaimRows(request) : nullptr;
+  proposals_.Add(std::move(request), std::move(reply), std::move(claim));
 }
 
 void ParkedWrites::Dismiss(const Entry& waiter, const absl::StatusOr<Outcomes>& answer) {

@@ -46,7 +46,11 @@ class ParkedWrites {
   ParkedWrites(ShardId shard, const ReplicaHost& host, const ShardStateMachine& state, ProposalQueue& proposals)
       : shard_(shard), host_(host), state_(state), locks_(state.locks()), proposals_(proposals) {}
 
-  void Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now);
+  // Until the leader has `applied_earlier_terms`, its log may hold an earlier leader's Locks, which nothing here shows.
+  void Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now, bool applied_earlier_terms);
+  // Passes a request on at once. A replica that does not lead uses this in place of Add, since it may win an election
+  // and then propose the request. A Lock must be known by then, or its Release would find nothing to release.
+  void PassOn(WriteKeys&& request, Reply<Outcomes>&& reply);
   // Passes on the requests that need not wait any longer. Returns whether any did.
   bool Wake(Instant now);
   // Refuses the requests that are out of time, and lets Wake repeat the requests to yield.
@@ -76,7 +80,7 @@ class ParkedWrites {
   };
 
   Entry MakeWaiter(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now);
-  void AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply);
+  void AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply, bool applied_earlier_terms);
   // Dismisses the waiting Locks that this Release cancels. Returns whether there were any.
   bool CancelWaitingLocks(const TxnPart& release);
   // A waiter is parked in `queue_`, passed on to the ProposalQueue, or dismissed with an answer.

@@ -79,9 +79,12 @@ Future<LockAnswers> Locker::SendLocks(const LockRequest& request, LockRound& rou
   for (size_t i = 0; i < request.parts.size(); ++i) {
     request.Send(router_, i, phase, request.call.deadline)
         .Then([this, attempt, i, shard = request.parts[i].shard](absl::StatusOr<Outcomes> answer) {
-          const bool locked = HasProgress(answer, TxnProgress::kLocked);
-          // An attempt that lacks a vote sends no Commit. Its Release may have overtaken this Lock.
-          if (!attempts_.OnAnswer(attempt, i, std::move(answer)) && locked) (void)resolver_.Release(shard, attempt, "");
+          // An attempt that lacks a vote sends no Commit. Its Release may have overtaken this Lock, or another try of
+          // it. kBusy is left out, because that is how every Lock ends that a Release has found in the queue.
+          const bool may_remain =
+              HasProgress(answer, TxnProgress::kLocked) || HasProgress(answer, TxnProgress::kConflict);
+          if (!attempts_.OnAnswer(attempt, i, std::move(answer)) && may_remain)
+            (void)resolver_.Release(shard, attempt, "");
         });
   }
   return answers;

@@ -244,6 +244,7 @@ TEST_P(HandoverTest, NoLockOutlastsItsAttempt) {
   for (const std::string& node : nodes) std::ranges::move(CrowdOnB(10, node, Seconds(30)), std::back_inserter(all));
   Run(Milliseconds(delay));
   cluster_.node(leader)->HandOver(Seconds(2)).Then([](const absl::Status& status) { EXPECT_TRUE(status.ok()); });
+  ASSERT_TRUE(cluster_.simulator().RunUntil([&] { return LeaderOf(1) != leader; }, Seconds(2)));
   for (const auto& each : all) EXPECT_EQ(End(each).status(), absl::OkStatus());
   Run(Seconds(2));
   for (const std::string& node : nodes) EXPECT_EQ(cluster_.node(node)->transactions().counters().resolved, 0) << node;

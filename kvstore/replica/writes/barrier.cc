@@ -34,7 +34,7 @@ void ShardBarrier::OnConfirmed(uint64_t token, Reply<ScanResult> reply) {
 
 absl::Status ShardBarrier::Hold(uint64_t token, Instant lapses) {
   if (token != token_ || stage_ != Stage::kDrained) return LapsedError();
-  // A Lock that arrived during the election has no claim, and may have been applied since.
+  // A Lock that passed as the retry of a committed request has no claim, and may have been applied since.
   if (state_.locks().intents() > 0) return LapsedError();
   stage_ = Stage::kHolding;
   lapses_ = lapses;

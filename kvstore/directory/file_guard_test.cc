@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 
 #include <atomic>
 #include <filesystem>
@@ -46,6 +47,18 @@ class FileGuardTest : public testing::Test {
   std::vector<std::string> damage_;
 };
 
+// XFS allocates such space by itself for a file that grows, and frees it when the writer closes the file. But the
+// mapping of a sealed file keeps it open.
+TEST_F(FileGuardTest, ASealedFileKeepsNoSpaceBeyondItsEnd) {
+  ASSERT_EQ(fallocate(open_log_->descriptor(), FALLOC_FL_KEEP_SIZE, 0, 8 << 20), 0);
+  open_log_->Seal();
+  struct stat sealed {};
+  ASSERT_EQ(stat(log_.c_str(), &sealed), 0);
+  EXPECT_LT(sealed.st_blocks * S_BLKSIZE, 1 << 20);
+  EXPECT_EQ(Content(log_), "first");
+  EXPECT_EQ(open_log_->FindDamage(log_), std::nullopt);
+}
+
 TEST_F(FileGuardTest, ADeletedDirectoryReturnsLockedAndWithItsIdentityLast) {
   std::filesystem::remove_all(root_);
   AppendToLog(" second");
@@ -72,21 +85,11 @@ TEST_F(FileGuardTest, WhatReplacedAFileIsKept) {
 TEST_F(FileGuardTest, NeitherAWriteNorADeletionHidesATruncation) {
   std::filesystem::resize_file(log_, 0);
   AppendToLog(" second");
-  open_log_->FreePreallocatedSpace();
+  ASSERT_EQ(fallocate(open_log_->descriptor(), FALLOC_FL_KEEP_SIZE, 0, 8 << 20), 0);
   open_log_->Seal();
   EXPECT_EQ(Repair(), absl::DataLossError(log_ + " was truncated"));
   std::filesystem::remove(log_);
   EXPECT_EQ(Repair(), absl::DataLossError(log_ + " was deleted"));
-}
-
-TEST_F(FileGuardTest, FreeingPreallocatedSpaceKeepsTheContent) {
-  constexpr off_t kPreallocated = 4 << 20;
-  if (fallocate(open_log_->descriptor(), FALLOC_FL_KEEP_SIZE, 0, kPreallocated) != 0) GTEST_SKIP();
-  open_log_->FreePreallocatedSpace();
-  struct stat found {};
-  ASSERT_EQ(stat(log_.c_str(), &found), 0);
-  EXPECT_LT(found.st_blocks * S_BLKSIZE, kPreallocated / 2);
-  EXPECT_EQ(Content(log_), "first");
 }
 
 TEST_F(FileGuardTest, ADeletedTableCanBeReadAndATruncatedOneGivesAnError) {

@@ -53,6 +53,22 @@ absl::Status CheckSpaceFor(uint64_t bytes, int descriptor) {
   return fits ? absl::OkStatus() : file::ErrnoStatus(ENOSPC);
 }
 
+// Frees the space beyond the end of a written file. RocksDB allocates some for its logs, and XFS does so by itself for
+// every file that grows. XFS would free it when the writer closes the file, but a mapping keeps the file open.
+void FreePreallocatedSpace(int descriptor) {
+  struct stat held {};
+  const auto has_excess = [&] {
+    return fstat(descriptor, &held) == 0 && held.st_blocks * S_BLKSIZE >= held.st_size + held.st_blksize;
+  };
+  if (!has_excess()) return;
+  // This is the actual size. The expected one would hide a truncation.
+  std::ignore = ftruncate(descriptor, held.st_size);
+  // Some file systems free nothing when a truncation leaves the size as it is. RocksDB's own files do this too.
+  if (!has_excess()) return;
+  std::ignore =
+      fallocate(descriptor, FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE, held.st_size, held.st_blocks * S_BLKSIZE);
+}
+
 absl::Status RenameKeepingTarget(const std::string& from, const std::string& to) {
   if (rename(to.c_str(), (to + ".replaced").c_str()) != 0 && errno != ENOENT) return file::ErrnoStatus(errno);
   if (rename(from.c_str(), to.c_str()) != 0) return file::ErrnoStatus(errno);
@@ -137,19 +153,6 @@ int HeldFile::descriptor() const {
   return descriptor_.get();
 }
 
-// Cuts the file at its actual size. The expected one would hide a truncation.
-void HeldFile::FreePreallocatedSpace() {
-  const MutexLock lock(mutex_);
-  struct stat held {};
-  if (fstat(descriptor_.get(), &held) != 0) return;
-  std::ignore = ftruncate(descriptor_.get(), held.st_size);
-  if (fstat(descriptor_.get(), &held) != 0) return;
-  // Some file systems free nothing when a truncation leaves the size as it is. RocksDB's own files do this too.
-  const off_t allocated = held.st_blocks * S_BLKSIZE;
-  if (allocated < held.st_size + held.st_blksize) return;
-  std::ignore = fallocate(descriptor_.get(), FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE, held.st_size, allocated);
-}
-
 std::shared_ptr<HeldFile> HeldFile::Share() const {
   std::shared_ptr<HeldFile> other(new HeldFile(Access::kSealed));
   const MutexLock other_lock(other->mutex_);
@@ -164,7 +167,9 @@ std::shared_ptr<HeldFile> HeldFile::Share() const {
 
 void HeldFile::Seal() {
   const MutexLock lock(mutex_);
-  if (std::exchange(access_, Access::kSealed) != Access::kSealed) MapIfSealed();
+  if (std::exchange(access_, Access::kSealed) == Access::kSealed) return;
+  FreePreallocatedSpace(descriptor_.get());
+  MapIfSealed();
 }
 
 std::optional<std::string> HeldFile::FindDamage(const std::string& path) {
@@ -228,6 +233,7 @@ absl::Status HeldFile::Rewrite(const std::string& path, uint64_t later_bytes) {
   if (target.get() < 0) return file::ErrnoStatus(errno);
   absl::Status status = CheckSpaceFor(size_ + later_bytes, target.get());
   if (status.ok()) status = CopyTo(target.get());
+  FreePreallocatedSpace(target.get());
   if (status.ok() && fsync(target.get()) != 0) status = file::ErrnoStatus(errno);
   if (status.ok()) status = RenameKeepingTarget(temporary, path);
   if (status.ok()) return Hold(std::move(target));

@@ -46,7 +46,7 @@ class HeldFile {
   uint64_t size() const;
   // For syncing and preallocating. The number stays valid through a Rewrite, until Seal.
   int descriptor() const;
-  void FreePreallocatedSpace();
+  // Ends the writing, and frees the space that is allocated beyond the end of the file.
   void Seal();
   // Holds a sealed file once more, for another of its names.
   std::shared_ptr<HeldFile> Share() const;

@@ -59,7 +59,7 @@ class GuardedWritableFile final : public rocksdb::FSWritableFile {
  public:
   GuardedWritableFile(FileHandle handle, const FileOptions& options)
       : FSWritableFile(options), handle_(std::move(handle)), may_preallocate_(options.allow_fallocate) {}
-  ~GuardedWritableFile() override { Seal(); }
+  ~GuardedWritableFile() override { handle_.file->Seal(); }
 
   using FSWritableFile::Append;
   IOStatus Append(const Slice& bytes, const IOOptions&, IODebugContext*) override {
@@ -76,25 +76,19 @@ class GuardedWritableFile final : public rocksdb::FSWritableFile {
   }
   IOStatus Allocate(uint64_t offset, uint64_t length, const IOOptions&, IODebugContext*) override {
     if (!may_preallocate_) return IOStatus::OK();
-    preallocated_ = true;
     return handle_.StatusOfCall(
         fallocate(descriptor(), FALLOC_FL_KEEP_SIZE, static_cast<off_t>(offset), static_cast<off_t>(length)));
   }
   IOStatus Close(const IOOptions&, IODebugContext*) override {
-    Seal();
+    handle_.file->Seal();
     return IOStatus::OK();
   }
 
  private:
   int descriptor() const { return handle_.file->descriptor(); }
-  void Seal() {
-    if (std::exchange(preallocated_, false)) handle_.file->FreePreallocatedSpace();
-    handle_.file->Seal();
-  }
 
   const FileHandle handle_;
   const bool may_preallocate_;
-  bool preallocated_ = false;
 };
 
 class GuardedRandomRWFile final : public rocksdb::FSRandomRWFile {

@@ -70,6 +70,9 @@ void RpcConnection::Begin(const std::string& first_bytes) {
     // Streams that are closed are of no use here.
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_no_http_messaging(option, server_.any_authority_ ? 1 : 0);
+    // nghttp2 would end the connection after 1,000 cancelled calls, which a client that closes watches soon reaches.
+    constexpr uint64_t kCancelsAtOnce = 100'000, kCancelsPerSecond = 10'000;
+    nghttp2_option_set_stream_reset_rate_limit(option, kCancelsAtOnce, kCancelsPerSecond);
     CHECK_EQ(nghttp2_session_server_new2(&session_, callbacks, this, option), 0);
     nghttp2_option_del(option);
     const nghttp2_settings_entry settings[] = {

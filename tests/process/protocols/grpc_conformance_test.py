@@ -10,7 +10,7 @@ import claims
 import http2
 import http2_client
 import node
-from http2_client import ACK, DATA, END_STREAM, GOAWAY, PING, message, request
+from http2_client import ACK, DATA, END_STREAM, GOAWAY, PING, RST_STREAM, message, request
 
 import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
@@ -249,6 +249,18 @@ class RequestTest(ConformanceTest):
             self.assert_status(connection, stream, Code.DEADLINE_EXCEEDED)
         connection.send(message(7, b""))
         self.assert_status(connection, 7, Code.OK)
+
+    def test_a_connection_outlasts_10_000_cancelled_calls(self):
+        connection = self.connect(self.start_node())
+        connection.send(request(1, KV + "Session"))
+        cancel = struct.pack(">I", 8)
+        for first in range(3, 20_003, 200):
+            for stream in range(first, first + 200, 2):
+                connection.send(request(stream, KV + "Session"), http2.frame(RST_STREAM, 0, stream, cancel))
+            connection.send(http2.frame(PING, 0, 0, bytes(8)))
+            self.assertEqual(connection.next_of(PING, GOAWAY).kind, PING)
+        connection.send(message(1, b""))
+        self.assert_status(connection, 1, Code.OK)
 
     def test_a_write_with_a_timeout_of_zero_is_not_applied(self):
         n1 = self.start_node()

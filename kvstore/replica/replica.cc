@@ -147,11 +147,7 @@ void Replica::Handle(RaftTick, Context& context) {
   if (p.leads() && p.trimmer.Tick(*p.raft, p.state.applied().history, now)) p.Wake();
   if (p.leads() && p.cleaner.Tick(*p.raft, p.state.applied(), now)) p.Wake();
   p.transfer.Tick(*p.raft, p.desired(), now);
-  p.expiry.Tick(*p.raft, context, [this, context](const absl::Status& proposed) mutable {
-    if (!proposed.ok()) return FailWith(proposed, context);
-    parts_->Wake();
-    Advance(context);
-  });
+  ExpireKeys(context);
   Advance(context);
 }
 
@@ -282,6 +278,7 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
   p.Wake();
   const Instant now = context.Now();
   const replica::VoterSpace space = p.leads() ? p.peers.Space(*p.raft, now) : replica::VoterSpace();
+  const bool applied_earlier_terms = p.state.applied().point.term == p.led_term();
   for (auto& [request, reply] : writes) {
     replica::TraceArrival(host_.tracer, "replica.write", shard_, request, reply, context.system().executor());
     absl::Status admitted;
@@ -291,7 +288,6 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
       if (absl::IsResourceExhausted(admitted) && replica::RenewsLeases(request)) p.notifier.OnRenewalsDelayed(now);
       reply(std::move(admitted));
     } else if (p.leads()) {
-      const bool applied_earlier_terms = p.raft->log().Matches(p.state.applied_index(), p.raft->term());
       p.parked.Add(std::move(request), std::move(reply), now, applied_earlier_terms);
     } else {
       p.parked.PassOn(std::move(request), std::move(reply));

@@ -124,6 +124,7 @@ class Replica : public Actor<Replica> {
   void Install(raft::Ready& ready, Context& context);
   void Apply(Context& context);
   void AdvanceSplit(Context& context);
+  void ExpireKeys(Context& context);
   void ServeChanges(Context& context);
   void UpdateClock(Instant now);
 

@@ -28,6 +28,7 @@ void Replica::Advance(Context& context) {
   const raft::LogIndex applied_before = p.state.applied_index();
   Apply(context);
   if (!p.splitter.idle()) AdvanceSplit(context);
+  if (p.expiry.backlogged() && p.leads()) ExpireKeys(context);
   // Parked writes, a barrier or a move may have been waiting for these entries.
   const bool woken = p.parked.Wake(context.Now());
   if (woken) p.ProposeWrites(*host_.shard_clock, context.Now());
@@ -72,6 +73,14 @@ void Replica::PublishTerm() {
   if (has_read_index && std::exchange(p.published_commit, raft.commit()) != raft.commit()) {
     host_.terms->SetCommit(shard_, raft.commit());
   }
+}
+
+void Replica::ExpireKeys(Context& context) {
+  parts_->expiry.Tick(*parts_->raft, context, [this, context](const absl::Status& proposed) mutable {
+    if (!proposed.ok()) return FailWith(proposed, context);
+    parts_->Wake();
+    Advance(context);
+  });
 }
 
 void Replica::ServeChanges(Context& context) {

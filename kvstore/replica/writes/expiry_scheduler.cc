@@ -48,6 +48,7 @@ bool ExpiryScheduler::Propose(std::vector<Expiry>& earliest, raft::Raft& raft, I
   const raft::Proposed proposed = raft.Propose(EncodeExpired(clock, earliest));
   if (proposed.refusal != raft::Refusal::kNone) return false;
   last_proposal_ = proposed;
+  backlogged_ = earliest.size() == kMaxKeysPerEntry;
   deleted_before_ = next_;
   return true;
 }

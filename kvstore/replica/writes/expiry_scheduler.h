@@ -28,6 +28,7 @@ class ExpiryScheduler {
   void Tick(raft::Raft& raft, Context& context, Done done) {
     if (!IsDue(raft, context.Now())) return;
     scanning_ = true;
+    backlogged_ = false;
     // Writes that are applied during the scan set next_ again.
     const uint64_t due = std::exchange(next_, 0);
     context.RunBlocking(
@@ -41,6 +42,9 @@ class ExpiryScheduler {
         });
   }
 
+  // Whether the last entry was full, so that more keys may be overdue. Tick should then run as soon as that entry is
+  // applied. Otherwise it should wait for its period, which collects the keys for one entry.
+  bool backlogged() const { return backlogged_; }
   // No key expires before this time of the shard's clock. It is 0 if no key has a TTL.
   uint64_t next() const { return next_; }
 
@@ -57,6 +61,7 @@ class ExpiryScheduler {
   uint64_t deleted_before_ = 0;  // all keys that expired before this time are gone
   uint64_t first_locked_ = 0;    // the earliest expiry that was left out for its lock; 0 for none
   bool scanning_ = false;
+  bool backlogged_ = false;
   raft::Proposed last_proposal_;
 };
 

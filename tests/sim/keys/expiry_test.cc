@@ -4,6 +4,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "kvstore/keyspace/limits.h"
+#include "tests/sim/harness/cluster_fixture.h"
 #include "tests/sim/harness/sim_cluster.h"
 
 namespace troupe::sim {
@@ -110,6 +112,31 @@ TEST(ExpiryTest, KeysEndWithinASecondAfterTheirTimeWhateverTheTimesOfDay) {
   }
   for (const int second : {15, 30, 45}) keys.Split(absl::Seconds(second));
   keys.Run();
+}
+
+using MassExpiryTest = ClusterFixture;
+
+TEST_F(MassExpiryTest, KeysThatExpireTogetherAreDeletedWithinASecond) {
+  constexpr size_t kBatches = 40;
+  constexpr Duration kTtl = absl::Seconds(10);
+  Start({"n1"});
+  for (size_t batch = 0; batch < kBatches; ++batch) {
+    kv::v1::BatchWriteRequest request;
+    for (size_t i = 0; i < kMaxBatchKeys; ++i) {
+      kv::v1::BatchWriteRequest::Write& write = *request.add_writes();
+      write.set_key(absl::StrCat("{tag}", batch, "/", i));
+      write.set_value("");
+      write.set_ttl_ms(absl::ToInt64Milliseconds(kTtl));
+    }
+    ASSERT_EQ(Call(cluster_.node("n1")->kv(), &KvService::BatchWrite, request).status(), absl::OkStatus());
+  }
+  // Reads hide an expired key at once, but only its deletion gets a revision, and so an event.
+  const auto revision = [&] {
+    return Await(RouterOn("n1").State(RouterOn("n1").map().ShardOf("{tag}"), kTimeout)).value().revision;
+  };
+  const uint64_t written = revision();
+  cluster_.simulator().RunFor(kTtl + absl::Seconds(1));
+  EXPECT_EQ(revision() - written, kBatches * kMaxBatchKeys);
 }
 
 TEST(ExpiryTest, AFailoverMakesThemLateByItselfAndNeverEarly) {

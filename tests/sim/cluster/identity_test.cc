@@ -234,6 +234,8 @@ TEST(IdentityTest, ARolledBackSoleVoterAndItsStandbyKeepTheirOwnWrites) {
     cluster.Start("n1");
     write("first");
     EXPECT_THAT(StoredValues(cluster, "n2"), ElementsAre("first"));
+    // Otherwise the kill may leave these writes only in the log, and a standby applies nothing without its leader.
+    cluster.disks_by_node().at("n2")->states->Sync();
     cluster.Kill("n2");
     cluster.Remount("n1", snapshot);
     cluster.Start("n1");

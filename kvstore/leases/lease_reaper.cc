@@ -66,7 +66,10 @@ void LeaseReaper::Schedule(ShardId shard, const KeyRecord& row, uint64_t clock, 
       return;
     case LeaseRowName::Type::kParticipant:
       const bool open = row.record.value == host_.table.cluster_id();
-      return host_.agenda.Add({ReaperJob::kVerify, shard, name->lease}, open ? kVerifyDelay : absl::ZeroDuration());
+      // With the whole kVerifyDelay, leaders that change every minute would never get to the row. An early job is
+      // harmless, so this delay only leaves the first seconds to the requests that have waited for the election.
+      constexpr Duration kAfterElection = absl::Seconds(5);
+      return host_.agenda.Add({ReaperJob::kVerify, shard, name->lease}, open ? kAfterElection : absl::ZeroDuration());
   }
 }
 

@@ -351,6 +351,15 @@ TEST_F(LeaseServiceTest, InterruptedAttachesAreSettledOnceAndThenAllIsQuiet) {
   EXPECT_EQ(SumOf(&ShardState::reads), reads);
 }
 
+TEST_F(LeaseServiceTest, AnInterruptedAttachIsSettledThoughLeadersChangeTwiceAMinute) {
+  PlantRow(ParticipantFor("key", /*lease=*/77), cluster_.self().cluster_id);
+  for (int changes = 0; changes < 4; ++changes) {
+    ChangeLeaders();
+    simulator_.RunFor(Seconds(30));
+  }
+  EXPECT_THAT(LeaseRows(), IsEmpty());
+}
+
 TEST_F(LeaseServiceTest, RecoveryEndsLeasesEvenIfTheirHomeHasLostThem) {
   const uint64_t kept = 77, lost = 78;
   Plant({.key = LeaseRowKey(kept),

@@ -26,7 +26,7 @@ using absl::Seconds;
 
 constexpr int kNodes = 4;
 constexpr Duration kLength = Seconds(30);
-// A participant row without keys may stay for a minute after the last change of leader.
+// A participant row without keys may stay for a minute.
 constexpr Duration kKeysGoneWithin = Seconds(40), kRowsGoneWithin = Seconds(120);
 
 struct LeaseCoverage {

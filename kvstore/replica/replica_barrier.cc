@@ -41,6 +41,7 @@ void Replica::Handle(BarrierStep step, Reply<ScanResult> reply, Context& context
       break;
     }
     case BarrierStep::Kind::kHold: {
+      if (!p.leads()) return reply(replica::NotLeaderError(shard_));
       const absl::Status held = p.barrier.Hold(token, deadline);
       held.ok() ? p.reader.Pin(view, std::move(reply), context, ReadErrorHandler(context)) : reply(held);
       break;

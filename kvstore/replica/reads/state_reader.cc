@@ -250,7 +250,8 @@ uint64_t StateReader::ClockOfView(uint64_t id, Instant now) const {
 absl::StatusOr<ScanResult> StateReader::FinishPin(uint64_t id, Page page, Instant now) {
   // Plain scans cannot use up the second half.
   if (views_.size() >= 2 * kMaxViews * host_.scale.requests) return BusyError(shard_);
-  views_[id] = {std::move(page.view), now, host_.shard_clock->Now(now)};
+  // The first view stays. That of a repeated Hold may have been taken after the first was answered and writes resumed.
+  views_.insert({id, {std::move(page.view), now, host_.shard_clock->Now(now)}});
   page.result.view = id;
   return std::move(page.result);
 }

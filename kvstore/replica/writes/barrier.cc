@@ -33,6 +33,8 @@ void ShardBarrier::OnConfirmed(uint64_t token, Reply<ScanResult> reply) {
 }
 
 absl::Status ShardBarrier::Hold(uint64_t token, Instant lapses) {
+  // A router that is unsure of the leader may send a step twice.
+  if (token == token_ && stage_ == Stage::kHolding) return absl::OkStatus();
   if (token != token_ || stage_ != Stage::kDrained) return LapsedError();
   // A Lock that passed as the retry of a committed request has no claim, and may have been applied since.
   if (state_.locks().intents() > 0) return LapsedError();

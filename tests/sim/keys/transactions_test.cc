@@ -16,6 +16,7 @@
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/replica/commands/shard_listener.h"
 #include "kvstore/replica/commands/txn_rows.h"
+#include "kvstore/replica/replica.h"
 #include "kvstore/txn/txn_service.h"
 #include "tests/sim/harness/cross_shard_fixture.h"
 
@@ -456,6 +457,21 @@ TEST_F(CrossShardTest, ABarrierLapsesAndThenCannotBeResumed) {
   EXPECT_FALSE(set->has_value());
   EXPECT_TRUE(End(set).ok());
   EXPECT_EQ(Barrier(Kind::kResume, 1).code(), StatusCode::kAborted);
+}
+
+// A router that is unsure of the leader may ask a follower first, and the leader twice.
+TEST_F(CrossShardTest, AFollowerRedirectsAHoldAndItsLeaderAcceptsItTwice) {
+  using Kind = BarrierStep::Kind;
+  StartThree();
+  Run(Seconds(10));
+  ASSERT_EQ(Barrier(Kind::kDrain, 1), absl::OkStatus());
+  const std::string follower = LeaderOf(Shard(1)) == "n1" ? "n2" : "n1";
+  const auto replica = cluster_.node(follower)->cluster().Lookup<Replica>(ReplicaName(Shard(1), follower));
+  EXPECT_EQ(Await(replica.value().Ask(BarrierStep{Kind::kHold, 1}, kTimeout)).status().code(),
+            StatusCode::kUnavailable);
+  EXPECT_EQ(Barrier(Kind::kHold, 1), absl::OkStatus());
+  EXPECT_EQ(Barrier(Kind::kHold, 1), absl::OkStatus());
+  EXPECT_EQ(Barrier(Kind::kResume, 1), absl::OkStatus());
 }
 
 TEST_F(CrossShardTest, ALeaderThatIsCutOffCannotConfirmABarrier) {

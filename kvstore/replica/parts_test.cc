@@ -361,6 +361,19 @@ TEST_F(ReplicaReadsTest, AHeldViewIgnoresLaterWritesUntilItExpires) {
   EXPECT_TRUE(reader_.idle());
 }
 
+TEST_F(ReplicaReadsTest, ASecondPinDoesNotReplaceTheView) {
+  constexpr uint64_t kView = 77;
+  Lead();
+  for (const char* value : {"old", "new"}) {
+    Commit(Encode({"a", value}));
+    Caller<ScanResult> pinned;
+    reader_.Pin(kView, pinned.reply(), context_, [](const absl::Status& error) { return error; });
+    RunTasks();
+    EXPECT_EQ(pinned.value().view, kView);
+  }
+  EXPECT_EQ(Scan(kView).value().entries.at(0).record.value, "old");
+}
+
 TEST_F(ReplicaPartsTest, ChecksumsCoverTheStateAtTheirIndex) {
   Lead();
   Checksums checksums(kId, kRange, states_);

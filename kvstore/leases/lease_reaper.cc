@@ -69,7 +69,9 @@ void LeaseReaper::Schedule(ShardId shard, const KeyRecord& row, uint64_t clock, 
       // With the whole kVerifyDelay, leaders that change every minute would never get to the row. An early job is
       // harmless, so this delay only leaves the first seconds to the requests that have waited for the election.
       constexpr Duration kAfterElection = absl::Seconds(5);
-      return host_.agenda.Add({ReaperJob::kVerify, shard, name->lease}, open ? kAfterElection : absl::ZeroDuration());
+      // A later load follows an overflow of the schedule, and must not be repeated at that rate.
+      const Duration delay = host_.agenda.LedFor(shard) < kVerifyDelay ? kAfterElection : kVerifyDelay;
+      return host_.agenda.Add({ReaperJob::kVerify, shard, name->lease}, open ? delay : absl::ZeroDuration());
   }
 }
 

@@ -33,8 +33,11 @@ void Replica::Handle(BarrierStep step, Reply<ScanResult> reply, Context& context
   switch (step.kind) {
     case BarrierStep::Kind::kDrain: {
       if (!p.leads()) return reply(replica::NotLeaderError(shard_));
+      const bool is_repeated = p.barrier.active();
       if (absl::Status begun = p.barrier.Drain(token, p.led_term(), now, deadline); !begun.ok())
         return reply(std::move(begun));
+      // A view's ID has only a part of the token. Pin would keep an earlier snapshot's view that has the same ID.
+      if (!is_repeated) p.reader.DropView(view);
       ConfirmLeadership(deadline, context, [&p, token, reply = std::move(reply)](bool confirmed) mutable {
         confirmed ? p.barrier.OnConfirmed(token, std::move(reply)) : reply(p.barrier.LapsedError());
       });

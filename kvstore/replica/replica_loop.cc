@@ -28,7 +28,8 @@ void Replica::Advance(Context& context) {
   const raft::LogIndex applied_before = p.state.applied_index();
   Apply(context);
   if (!p.splitter.idle()) AdvanceSplit(context);
-  if (p.expiry.backlogged() && p.leads()) ExpireKeys(context);
+  // Expiries are not paced, so they keep to one entry in a tick while a follower catches up.
+  if (p.expiry.backlogged() && p.leads() && p.pacer.idle()) ExpireKeys(context);
   // Parked writes, a barrier or a move may have been waiting for these entries.
   const bool woken = p.parked.Wake(context.Now());
   if (woken) p.ProposeWrites(*host_.shard_clock, context.Now());

@@ -474,6 +474,23 @@ TEST_F(CrossShardTest, AFollowerRedirectsAHoldAndItsLeaderAcceptsItTwice) {
   EXPECT_EQ(Barrier(Kind::kResume, 1), absl::OkStatus());
 }
 
+TEST_F(CrossShardTest, ASnapshotNeverGetsTheViewOfAnEarlierOneWithTheSameId) {
+  using Kind = BarrierStep::Kind;
+  StartOne();
+  std::vector<uint64_t> views;
+  // These tokens differ only in a bit that the ID of a view leaves out.
+  for (const uint64_t token : {1, 3}) {
+    Run(Seconds(2));
+    Set(b_, absl::StrCat(token));
+    ASSERT_EQ(Barrier(Kind::kDrain, token), absl::OkStatus());
+    views.push_back(Await(RouterOn("n1").Barrier(Shard(1), {Kind::kHold, token}, /*view=*/0, kTimeout)).value().view);
+    ASSERT_EQ(Barrier(Kind::kResume, token), absl::OkStatus());
+    const ScanShard scan{.request = {.max_entries = 1, .max_bytes = 1000}, .view = views.back()};
+    EXPECT_EQ(Await(RouterOn("n1").Scan(Shard(1), scan, kTimeout)).value().entries.at(0).record.value, Get(b_));
+  }
+  EXPECT_EQ(views[0], views[1]);
+}
+
 TEST_F(CrossShardTest, ALeaderThatIsCutOffCannotConfirmABarrier) {
   using Kind = BarrierStep::Kind;
   StartThree();

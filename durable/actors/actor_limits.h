@@ -34,6 +34,8 @@ inline constexpr size_t kMaxMethodNameBytes = 128;
 // Each actor's inbox, outbox and waiting calls. An inbox that is not full accepts a whole delivery.
 inline constexpr size_t kMaxQueueMessages = 1024;
 inline constexpr size_t kMaxQueueBytes = 8 << 20;
+// Once an owner has this much of an inbox in memory, newer messages stay on disk. It is enough for a batch of turns.
+inline constexpr size_t kLoadedInboxBytes = 256 << 10;
 // Messages between actors may exceed an inbox's limits by these factors, on disk, since bounded queues in a cycle can
 // deadlock. That leaves only a runaway program to be stopped. The outcomes of requests have as much space again.
 inline constexpr size_t kOverflowMessagesFactor = 1024;

@@ -75,9 +75,11 @@ bool DecodeNumberedRow(const std::string& value, std::vector<actor::v1::Event>& 
 // A row may hold up to `in_row` items. If that is more than one, a page that begins in a gap may be short or empty.
 template <typename Row>
 Task<std::vector<Row>> ReadNumberedRows(Router& router, std::string prefix, uint64_t from, size_t limit,
-                                        Instant deadline, size_t in_row = 1, ResultMemory* memory = nullptr) {
+                                        size_t max_bytes, Instant deadline, size_t in_row = 1,
+                                        ResultMemory* memory = nullptr) {
   ScanShard scan = ScanOfActorRows(prefix, from == 0 ? prefix : NumberedKey(prefix, from - 1), limit);
   limit = scan.request.max_entries;
+  scan.request.max_bytes = std::min(scan.request.max_bytes, max_bytes);
   if (in_row > 1) scan.request.range.to = NumberedKey(prefix, from + limit + in_row);
   Task<ScanResult> scanning = memory == nullptr ? ScanWithRetry(router, kShardOfTag, scan, deadline)
                                                 : ScanWithinBudget(router, scan, deadline, *memory);
@@ -92,18 +94,20 @@ Task<std::vector<Row>> ReadNumberedRows(Router& router, std::string prefix, uint
   co_return rows;
 }
 
-// Fills `rows` with `count` of them, from `from` to `last`.
+// Fills `rows` with `count` of them, from `from` to `last`, and takes their bytes off `allowance`.
 template <typename Row>
 Task<absl::Status> LoadRows(Router& router, std::string prefix, uint64_t from, uint64_t last, size_t count,
-                            Instant deadline, std::vector<Row>& rows) {
+                            Instant deadline, size_t& allowance, std::vector<Row>& rows) {
   while (rows.size() < count) {
+    if (allowance == 0) co_return absl::OutOfRangeError("the actor needs more memory than was reserved for it");
     absl::StatusOr<std::vector<Row>> page =
-        co_await ReadNumberedRows<Row>(router, prefix, from, count - rows.size(), deadline);
+        co_await ReadNumberedRows<Row>(router, prefix, from, count - rows.size(), allowance, deadline);
     if (!page.ok()) co_return page.status();
     if (page->empty() || page->back().sequence() > last) {
       co_return absl::AbortedError(absl::StrCat("the rows ", KeyForPeople(prefix), " do not match the actor's head"));
     }
     from = page->back().sequence() + 1;
+    for (const Row& row : *page) allowance -= std::min(allowance, row.ByteSizeLong());
     std::ranges::move(*page, std::back_inserter(rows));
   }
   co_return absl::OkStatus();
@@ -149,7 +153,7 @@ Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline, R
   co_return stored;
 }
 
-Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline) {
+Task<LoadedActor> LoadActor(Router& router, std::string actor, size_t max_bytes, Instant deadline) {
   absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline);
   if (!stored.ok()) co_return stored.status();
   LoadedActor loaded{*std::move(stored)};
@@ -160,19 +164,21 @@ Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline)
   const uint32_t overflow = loaded.head.overflow().messages();
   if (overflow > inbox.size()) co_return UnparsableRow(keys.Head());
   absl::Status status = co_await LoadRows(router, keys.InboxPrefix(), 0, SequenceInOverflow(loaded.head, 0) - 1,
-                                          inbox.size() - overflow, deadline, loaded.inbox);
+                                          inbox.size() - overflow, deadline, max_bytes, loaded.inbox);
   if (!status.ok()) co_return status;
-  status = co_await LoadRows(router, keys.OutboxPrefix(), 0, outbox.last(), outbox.size(), deadline, loaded.outbox);
+  status = co_await LoadRows(router, keys.OutboxPrefix(), 0, outbox.last(), outbox.size(), deadline, max_bytes,
+                             loaded.outbox);
   if (!status.ok()) co_return status;
   status = co_await LoadRows(router, keys.EventPrefix(), journal.snapshot() + 1, journal.last(),
-                             journal.last() - journal.snapshot(), deadline, loaded.events);
+                             journal.last() - journal.snapshot(), deadline, max_bytes, loaded.events);
   if (!status.ok()) co_return status;
   co_return loaded;
 }
 
 Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefix, uint64_t from, size_t limit,
-                                               Instant deadline, ResultMemory* memory) {
-  return ReadNumberedRows<pb::QueuedMessage>(router, std::move(prefix), from, limit, deadline, /*in_row=*/1, memory);
+                                               Instant deadline, ResultMemory* memory, size_t max_bytes) {
+  return ReadNumberedRows<pb::QueuedMessage>(router, std::move(prefix), from, limit, max_bytes, deadline, /*in_row=*/1,
+                                             memory);
 }
 
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline,
@@ -182,7 +188,7 @@ Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, siz
   const size_t in_row = MaxEventsInRow(actor);
   for (bool may_repeat = true;; may_repeat = false) {
     absl::StatusOr<std::vector<actor::v1::Event>> events = co_await ReadNumberedRows<actor::v1::Event>(
-        router, ActorKeys(actor).EventPrefix(), from, limit, deadline, in_row, memory);
+        router, ActorKeys(actor).EventPrefix(), from, limit, kMaxPageBytes, deadline, in_row, memory);
     if (!events.ok()) co_return events.status();
     ResultMemory head_memory{.auxiliary = true};
     // Read second, so that `last` covers the page, and `first` explains any gap before it.

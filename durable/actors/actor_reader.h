@@ -40,12 +40,15 @@ absl::StatusOr<std::string> TokenAfterHeads(const Router& router, const Page& pa
 // kDataLoss means that a row cannot be parsed; the other errors are those of Router. A read for a client passes
 // `memory`, and then stays within the node's budget. ReadEvents always does, at least until it returns.
 Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline, ResultMemory* memory = nullptr);
-// kAborted: the actor committed meanwhile.
-Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline);
+// kAborted: the actor committed meanwhile. kOutOfRange: messages or events remain after it has read `max_bytes` of
+// them.
+Task<LoadedActor> LoadActor(Router& router, std::string actor, size_t max_bytes, Instant deadline);
 // One page of the inbox, the outbox or the dead letters, given that queue's prefix from ActorKeys. It begins with the
-// sequence number `from`, and has at most `limit` messages and 2 MiB.
+// sequence number `from`, and has at most `limit` messages. Unless it has only one, it has at most 2 MiB and
+// `max_bytes`.
 Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefix, uint64_t from, size_t limit,
-                                               Instant deadline, ResultMemory* memory = nullptr);
+                                               Instant deadline, ResultMemory* memory = nullptr,
+                                               size_t max_bytes = SIZE_MAX);
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline,
                            ResultMemory* memory = nullptr);
 // Actors that hold data, shard by shard, and ascending within each. An empty type lists all. A page is full unless it

@@ -18,6 +18,7 @@
 #include "durable/actors/hosts/worker_registry.h"
 #include "durable/actors/hosts/worker_session.h"
 #include "durable/actors/lru_table.h"
+#include "durable/actors/owner/backlog_memory.h"
 #include "durable/actors/owner/call_checks.h"
 #include "durable/actors/owner/cluster_counts.h"
 #include "durable/actors/owner/expiry_sweeper.h"
@@ -162,6 +163,7 @@ struct VirtualRuntime::Parts {
         router(store),
         head_memory{static_cast<int64_t>(memory_bytes / 2)},
         instance_memory{static_cast<int64_t>(memory_bytes / 2)},
+        backlog_memory(static_cast<int64_t>(memory_bytes)),
         next_token(random.Split("owners").Next()),
         calls(cluster, router, hosts, owners, random) {}
 
@@ -169,14 +171,15 @@ struct VirtualRuntime::Parts {
   Router& router;
   durable::ActorMemory head_memory;
   durable::ActorMemory instance_memory;
+  durable::BacklogMemory backlog_memory;
   std::atomic<uint64_t> next_token;
   durable::TypeStatsTable stats;
   durable::StatusBudget status_budget;
   const TaskRunner runner{cluster.system(), kVirtualMailbox};
   durable::HostDirectory hosts{cluster, router.routes()};
   durable::TellSender tells{calls};
-  const durable::OwnerEnv owner_env{router, calls, tells,       hosts,
-                                    runner, stats, head_memory, [this] { return next_token++; }};
+  const durable::OwnerEnv owner_env{
+      router, calls, tells, hosts, runner, stats, head_memory, backlog_memory, [this] { return next_token++; }};
   durable::OwnerTable owners{cluster.system(), owner_env};
   durable::VirtualRouter calls;
   NodeTurnServices services{cluster, router, calls, hosts, runner};

@@ -14,6 +14,8 @@ namespace {
 // A head is removed only once both clocks agree that its receipts have expired. This margin allows for the shard's
 // clock, which may lag behind the wall clock.
 constexpr Duration kRemovalMargin = absl::Seconds(5);
+// A parsed message takes this much more than its bytes.
+constexpr size_t kParsedOverhead = 256;
 
 }  // namespace
 
@@ -118,9 +120,13 @@ void Activation::StartTurns(const ActorTime& now, const ActorConditions& conditi
   output.drops_instance = deletion_.TakeBegun();
   output.withdraws = output.drops_instance || turns_.TakeWithdrawal();
   // The driver may unload an actor in the backlog, so only one with no turn and no ask in progress can go there.
-  in_backlog_ = conditions.backlogged && turns_.idle() && !turns_.loads_rows() && calls_.asks().empty() &&
-                InboxCanRun(now) && NeedsOnlyPlace();
-  if (deletion_.blocks_calls() || in_backlog_) return;
+  const bool can_wait = turns_.idle() && !turns_.loads_rows() && calls_.asks().empty() && InboxCanRun(now);
+  in_backlog_ = conditions.backlogged && can_wait && NeedsOnlyPlace();
+  // An actor that keeps sending would never go to the backlog, and each turn could add to its outbox. Deliveries need
+  // no turn, so this wait ends. A target that fails could make it last, so the wait also ends with the first failure.
+  delivers_first_ = conditions.short_of_memory && can_wait && outbox_.active() &&
+                    outbox_.queue().status().failures() == 0 && !conditions.shortage.total;
+  if (deletion_.blocks_calls() || in_backlog_ || delivers_first_) return;
   output.turns = turns_.NextBatch(now, /*checks_state=*/woken_by_.has_value());
 }
 
@@ -166,7 +172,8 @@ void Activation::CheckInvariants(const ActorTime& now) const {
   CHECK((inbox_.empty() && outbox_.queue().empty()) || head.due_ms() != 0) << "a new owner finds all work";
   CHECK(!head.has_requests() || head.due_ms() != 0) << "a new owner finds all timeouts";
   CHECK(!in_backlog_ || head.due_ms() == kDueForPlace) << "a scan finds the backlog";
-  const bool awaits_io = !turns_.idle() || record_.has_fetched() || inbox_.overflow().reading() || deletion_.has_work();
+  const bool awaits_io = !turns_.idle() || record_.has_fetched() || inbox_.overflow().reading() ||
+                         deletion_.has_work() || (delivers_first_ && outbox_.delivering());
   CHECK(awaits_io || (calls_.empty() && (in_backlog_ || !InboxCanRun(now)))) << record_.name() << " has stalled";
 }
 
@@ -278,9 +285,17 @@ bool Activation::idle(const ActorTime& now) const {
 }
 
 size_t Activation::MemoryUsage() const {
-  // A parsed message takes this much more than its bytes.
-  constexpr size_t kParsedOverhead = 256;
-  size_t bytes = sizeof(*this) + record_.head().ByteSizeLong() + kParsedOverhead;
+  return sizeof(*this) + record_.head().ByteSizeLong() + kParsedOverhead + BytesOfRows();
+}
+
+size_t Activation::BacklogMemoryUsage() const {
+  if (inbox_.empty() && outbox_.queue().empty()) return 0;
+  const size_t data = record_.head().state().protobuf().size() + BytesOfRows();
+  return sizeof(*this) + (turns_.has_batch() ? 2 * data : data);
+}
+
+size_t Activation::BytesOfRows() const {
+  size_t bytes = 0;
   for (const MessageQueue* queue : {&inbox_.queue(), &outbox_.queue()}) {
     bytes += queue->bytes() + queue->items().size() * kParsedOverhead;
   }

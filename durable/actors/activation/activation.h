@@ -36,6 +36,7 @@ struct ActorConditions {
   bool deposed = false;             // the shard has another owner by now
   std::string_view congested = {};  // see Outbox::congested
   uint64_t number_floor = 0;        // as in ClusterMap
+  bool short_of_memory = false;     // its type has used up its share of the BacklogMemory
 };
 
 // Where the next message of an inbox is on its way to a handler.
@@ -112,6 +113,11 @@ class Activation {
   // Whether Load needs no more than the head to rebuild an idle activation.
   bool is_only_head() const { return inbox_.empty() && outbox_.queue().empty() && effects_.events().empty(); }
   size_t MemoryUsage() const;
+  // The memory that it holds for the sake of stored messages, with the copies in a batch; 0 if it has no such message.
+  // Unlike MemoryUsage, this is cheap enough for each Advance.
+  size_t BacklogMemoryUsage() const;
+  // Whether it has messages to deliver, and waits for no host. That ends within the timeouts of the deliveries.
+  bool only_delivers() const { return outbox_.active() && !turns_.has_batch(); }
   bool durable() const { return durable_; }
   const ActorRecord& record() const { return record_; }
   const MessageQueue& inbox() const { return inbox_.queue(); }
@@ -149,6 +155,8 @@ class Activation {
   bool NeedsOnlyPlace() const;
   // While this holds, reminders fire only ahead of new calls, since their ticks could only wait.
   bool HostIsMissing() const { return turns_.backoff().hostless() || (turns_.backoff().failed() && !inbox_.empty()); }
+  // The memory of the messages and events that are loaded.
+  size_t BytesOfRows() const;
   // Gives Output::wake_ms.
   int64_t TakeWakeTime(const ActorTime& now);
 
@@ -156,6 +164,8 @@ class Activation {
   bool loaded_ = !durable_;  // Set by Load. Until then, calls only collect.
   // The last Advance has held the inbox back, because other actors of the type have waited longer for a place.
   bool in_backlog_ = false;
+  // The last Advance has held the inbox back until the outbox is delivered, because memory is short.
+  bool delivers_first_ = false;
   ActorRecord record_;
   WaitingCalls calls_{record_};
   Outbox outbox_{record_};

@@ -247,7 +247,8 @@ class DirectCallTest : public ::testing::Test {
   std::string replies_;
   TypeStatsTable stats_;
   ActorMemory memory_{1 << 20};
-  ActivationTable table_{/*owner=*/7, OwnerSettings(), stats_, memory_};
+  BacklogMemory backlog_memory_{1 << 20};
+  ActivationTable table_{/*owner=*/7, OwnerSettings(), stats_, memory_, backlog_memory_};
 };
 
 TEST_F(DirectCallTest, HasTheBatchThatAnActivationWouldForm) {

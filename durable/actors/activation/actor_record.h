@@ -30,6 +30,7 @@ struct PageRead {
   std::string prefix;
   uint64_t from = 0;
   size_t limit = 0;
+  size_t max_bytes = SIZE_MAX;  // The first row is read whatever its size.
 };
 
 // What an owner knows of its shard's disks. While they are full, changes that would be refused are not made, since a

@@ -92,7 +92,7 @@ void Inbox::Push(pb::QueuedMessage message) {
     queue_.mutable_status().set_last(record_.number_floor());
   }
   // While the overflow has messages, a new one must follow them even if memory has space, or it would run before them.
-  if (!overflow_.empty() || queue_.full()) {
+  if (!overflow_.empty() || queue_.full() || queue_.bytes() >= kLoadedInboxBytes) {
     overflow_.Push(std::move(message));
   } else {
     queue_.Push(std::move(message));

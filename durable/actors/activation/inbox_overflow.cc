@@ -68,10 +68,10 @@ std::optional<bool> InboxOverflow::TakeTick(const pb::QueuedMessage& tick) {
 std::optional<PageRead> InboxOverflow::NextPage(uint64_t committed) {
   if (empty() || reading_ || first() > committed || record_.shortage().total) return std::nullopt;
   const size_t half = (record_.settings().queue_limit + 1) / 2;
-  if (queue_.items().size() >= half || queue_.bytes() >= kMaxQueueBytes / 2) return std::nullopt;
+  if (queue_.items().size() >= half || queue_.bytes() >= kLoadedInboxBytes / 2) return std::nullopt;
   reading_ = true;
   const uint64_t on_disk = UsedBetween(stored().gaps(), first(), committed + 1);
-  return PageRead{record_.keys().InboxPrefix(), first(), std::min<size_t>(half, on_disk)};
+  return PageRead{record_.keys().InboxPrefix(), first(), std::min<size_t>(half, on_disk), kLoadedInboxBytes};
 }
 
 absl::Status InboxOverflow::OnPage(std::vector<pb::QueuedMessage> messages) {

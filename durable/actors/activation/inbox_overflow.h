@@ -1,4 +1,5 @@
-// The newest messages of an inbox that exceeds its limit. They stay on disk, and move into memory in pages. Pure.
+// The messages of an inbox that its next turns do not need: those beyond kLoadedInboxBytes, or beyond its limit of
+// messages. They stay on disk, and move into memory in pages. Pure.
 //
 // A tick among them runs only if an index still has its sequence number under its reminder's name, so cancelling it
 // needs no read. The head holds that index as far as it has space, and each further entry is a row.

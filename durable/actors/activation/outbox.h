@@ -49,6 +49,7 @@ class Outbox {
   const MessageQueue& queue() const { return queue_; }
   // Whether it has a message that is not waiting for a retry.
   bool active() const;
+  bool delivering() const { return !in_flight_.empty(); }
   // 0 if no target has failed.
   int64_t retry_ms() const { return retry_ms_; }
 

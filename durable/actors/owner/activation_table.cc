@@ -9,8 +9,15 @@ namespace {
 
 constexpr Duration kCachedHeadLifetime = absl::Minutes(2);
 constexpr size_t kHostIdBytes = 96;
+// A full inbox and a full outbox.
+constexpr int64_t kLargeActorBytes = 2 * kMaxQueueBytes;
 
 }  // namespace
+
+ActivationTable::~ActivationTable() {
+  for (const auto& [name, actor] : busy_) Charge(*actor, wakes_, 0);
+  backlog_memory_.Add(wakes_, -wakes_);  // the reservations of wakes that are under way
+}
 
 ActivationTable::Found ActivationTable::Use(const std::string& name, bool durable) {
   AdoptDirect(name);
@@ -34,8 +41,9 @@ ActivationTable::Found ActivationTable::Use(const std::string& name, bool durabl
 
 void ActivationTable::Retire(const std::shared_ptr<OwnedActor>& actor, Instant now) {
   const Activation& activation = actor->activation;
-  busy_.erase(actor->name());
+  Remove(*actor);
   actor->retired = true;
+  if (!large_.empty()) large_.erase(actor->name());
   const size_t host_bytes = activation.instance().host == nullptr ? 0 : kHostIdBytes;
   if (!activation.durable() && host_bytes == 0) return;
   if (activation.is_only_head()) {
@@ -44,10 +52,33 @@ void ActivationTable::Retire(const std::shared_ptr<OwnedActor>& actor, Instant n
     const size_t bytes = cached.head.size() + host_bytes;
     (activation.durable() ? idle_ : volatile_).Put(actor->name(), std::move(cached), bytes, now);
   } else {
-    idle_.Put(actor->name(), {.instance = activation.instance(), .whole = actor}, activation.MemoryUsage(), now);
+    const size_t bytes = activation.MemoryUsage();
+    if (bytes > BacklogMemory::kUsualActorBytes) large_[actor->name()] = static_cast<int64_t>(bytes);
+    idle_.Put(actor->name(), {.instance = activation.instance(), .whole = actor}, bytes, now);
   }
   Evict(now);
 }
+
+void ActivationTable::Remove(OwnedActor& actor) {
+  actor.waking = false;
+  Charge(actor, wakes_, 0);
+  busy_.erase(actor.name());
+}
+
+void ActivationTable::Charge(OwnedActor& actor, BacklogMemory::Share& share, int64_t bytes) {
+  if (actor.share != &share && actor.share != nullptr) {
+    backlog_memory_.Add(*actor.share, -std::exchange(actor.charged_bytes, 0));
+  }
+  actor.share = &share;
+  backlog_memory_.Add(share, bytes - std::exchange(actor.charged_bytes, bytes));
+}
+
+int64_t ActivationTable::ExpectedBytes(const std::string& name) const {
+  const auto found = large_.find(name);
+  return found == large_.end() ? BacklogMemory::kUsualActorBytes : found->second;
+}
+
+void ActivationTable::NoteLarge(const std::string& name) { large_[name] = kLargeActorBytes; }
 
 void ActivationTable::Evict(Instant now) {
   for (LruTable<Cached>* table : {&idle_, &volatile_}) {

@@ -13,6 +13,7 @@
 #include "durable/actors/activation/activation.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/lru_table.h"
+#include "durable/actors/owner/backlog_memory.h"
 #include "durable/actors/type_stats.h"
 
 namespace troupe::durable {
@@ -31,6 +32,11 @@ struct OwnedActor {
   bool retired = false;                  // it is cached or gone, and the actor may have a newer activation
   InboxStage stage = InboxStage::kNone;  // as its Backlog counts it
   HostDirectory::Target target;          // where its last batch went
+  // A wake from the due index has loaded it, and it has done nothing since but deliver its outbox.
+  bool waking = false;
+  // What it holds of the BacklogMemory; see ActivationTable::Charge.
+  BacklogMemory::Share* share = nullptr;
+  int64_t charged_bytes = 0;
 };
 
 // An ask that went straight to a host in this process, because its actor is not durable and had no other work.
@@ -47,16 +53,33 @@ class ActivationTable {
     bool needs_load = false;
   };
 
-  ActivationTable(uint64_t owner, OwnerSettings settings, TypeStatsTable& stats, ActorMemory& memory)
-      : owner_{.token = owner, .settings = settings}, stats_(stats), idle_(memory), volatile_(memory) {}
+  ActivationTable(uint64_t owner, OwnerSettings settings, TypeStatsTable& stats, ActorMemory& memory,
+                  BacklogMemory& backlog_memory)
+      : owner_{.token = owner, .settings = settings},
+        stats_(stats),
+        backlog_memory_(backlog_memory),
+        idle_(memory),
+        volatile_(memory) {}
+  ActivationTable(const ActivationTable&) = delete;
+  ActivationTable& operator=(const ActivationTable&) = delete;
+  ~ActivationTable();
 
   // The actor is busy until Retire or Remove. Its activation takes over any direct call.
   Found Use(const std::string& name, bool durable);
   // Moves an idle activation into the cache.
   void Retire(const std::shared_ptr<OwnedActor>& actor, Instant now);
-  void Remove(const std::string& name) { busy_.erase(name); }
+  void Remove(OwnedActor& actor);
   // Drops what has not been used for long, or exceeds the memory budget.
   void Evict(Instant now);
+
+  // Replaces what a busy actor holds of the BacklogMemory. Retire and Remove release it.
+  void Charge(OwnedActor& actor, BacklogMemory::Share& share, int64_t bytes);
+  // The share of this shard's wakes from the due index.
+  BacklogMemory::Share& wakes() { return wakes_; }
+  // What to reserve before the actor is loaded for its stored work.
+  int64_t ExpectedBytes(const std::string& name) const;
+  // A load has found that the actor needs more than BacklogMemory::kUsualActorBytes.
+  void NoteLarge(const std::string& name);
 
   // Null if the actor is at work, or if its instance may be outside this process.
   DirectCall* BeginDirect(const std::string& name);
@@ -85,6 +108,10 @@ class ActivationTable {
 
   OwnerIdentity owner_;
   TypeStatsTable& stats_;
+  BacklogMemory& backlog_memory_;
+  BacklogMemory::Share wakes_ = 0;
+  // The sizes of the actors that needed more than BacklogMemory::kUsualActorBytes when they were last seen.
+  std::unordered_map<std::string, int64_t> large_;
   Busy busy_;
   std::unordered_map<std::string, DirectCall> direct_;
   LruTable<Cached> idle_;

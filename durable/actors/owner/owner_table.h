@@ -25,6 +25,7 @@ class TaskRunner;
 
 namespace durable {
 
+class BacklogMemory;
 class CensusTaker;
 class HostDirectory;
 class ShardCensus;
@@ -43,6 +44,7 @@ struct OwnerEnv {
   const TaskRunner& runner;
   TypeStatsTable& stats;
   ActorMemory& memory;
+  BacklogMemory& backlog_memory;
   std::function<uint64_t()> new_token;  // unique in the cluster
 };
 

@@ -50,7 +50,7 @@ ShardOwner::ShardOwner(const OwnerEnv* env, OwnerSettings settings, ShardId shar
       scale_(env->router.ScaleOf(shard)),
       leads_(std::move(leads)),
       census_(std::move(census)),
-      table_(env->new_token(), settings, env->stats, env->memory) {}
+      table_(env->new_token(), settings, env->stats, env->memory, env->backlog_memory) {}
 
 ActorTime ShardOwner::TimeOf(Context& context) const {
   const auto elapsed_ms = static_cast<uint64_t>((context.Now().nanos() - shard_clock_read_.nanos()) / 1'000'000);
@@ -82,7 +82,7 @@ void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Con
     newly_asked_.insert(found.actor->name());
   }
   found.actor->activation.Add({std::move(call), std::move(reply)});
-  found.needs_load ? Load(found.actor, {}, load, context) : Advance(found.actor, context);
+  found.needs_load ? Load(found.actor, SIZE_MAX, {}, load, context) : Advance(found.actor, context);
 }
 
 void ShardOwner::Poll(Context& context) {
@@ -110,9 +110,11 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   const HostsVersion hosts = HostsOf(*actor);
   const std::string_view type = TypeOfActor(actor->name());
   const OwnerSettings& settings = table_.settings();
-  const bool backlogged = durable && actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open();
+  const Backlog* const backlog = durable ? &BacklogOf(type) : nullptr;
+  const bool backlogged = durable && actor->stage != InboxStage::kAwaitsPlace && !backlog->open();
   ActorConditions conditions{shortage_, hosts, backlogged, !*leads_};
   conditions.number_floor = env_.router.routes().number_floor();
+  conditions.short_of_memory = durable && backlog->short_of_memory();
   // One subject with a full inbox must not make a topic refuse appends. A feed pauses by its type's backlog instead.
   if (!congestion_.empty() && !IsReservedActorType(type)) {
     conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());
@@ -120,6 +122,12 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   Activation::Output output = actor->activation.Advance(now, conditions);
   if (Invariants::enabled()) actor->activation.CheckInvariants(now);
   SetStage(*actor, actor->activation.stage(now));
+  if (durable) {
+    // The wakes' share must hold nothing that waits for a host, or one slow type would delay the reminders of all.
+    actor->waking = actor->waking && actor->activation.only_delivers();
+    table_.Charge(*actor, actor->waking ? table_.wakes() : backlog->share(),
+                  static_cast<int64_t>(actor->activation.BacklogMemoryUsage()));
+  }
   if (output.withdraws) env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   if (output.drops_instance) env_.hosts.DropInstance(actor->name());
   const pb::ActorHead& head = actor->activation.record().head();
@@ -177,7 +185,7 @@ void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context
   if (*leads_ && actor->activation.has_turns_at_host())
     env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   actor->activation.Abort(StorageFailure(actor->name(), cause), /*unknown=*/!actor->commit_refused);
-  table_.Remove(actor->name());
+  table_.Remove(*actor);
   waiters_.Release(actor->name());  // its last commit may have succeeded
   if (actor->woken && *leads_) RetryWake(actor->name(), cause, context);
   DrainBacklog(TypeOfActor(actor->name()), context);

@@ -7,7 +7,8 @@
 // when the type's hosts change.
 //
 // Up to 16,384 actors are busy. From 8,192 on, other actors' reminders wait, and from 2,048 running ones of a type, its
-// backlog. A delivery is retried after 0.1 to 5 s, or up to 30 s without a host.
+// backlog. Both also wait for memory; see backlog_memory.h. A delivery is retried after 0.1 to 5 s, or up to 30 s
+// without a host.
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_SHARD_OWNER_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_SHARD_OWNER_H_
 
@@ -120,7 +121,8 @@ class ShardOwner : public Actor<ShardOwner> {
   void CheckInvariants(std::string_view type);
 
   // shard_owner_storage.cc
-  void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);
+  // An actor with more than `max_bytes` is aborted, and its next wake reserves more.
+  void Load(const ActorPtr& actor, size_t max_bytes, Reply<void> loaded, const TraceSpan& span, Context& context);
   void StartStorageIo(const ActorPtr& actor, Activation::Output& output, Context& context);
   void Commit(const ActorPtr& actor, WriteKeys commit, Context& context);
   void CheckHead(const ActorPtr& actor, Context& context);

@@ -23,14 +23,16 @@ absl::Status FencedError() { return absl::AbortedError("the actor has changed si
 
 }  // namespace
 
-void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context) {
+void ShardOwner::Load(const ActorPtr& actor, size_t max_bytes, Reply<void> loaded, const TraceSpan& span,
+                      Context& context) {
   span.SetAttribute("troupe.actor", actor->name());
   const Instant deadline = context.Now() + kDefaultTimeout;
-  Await(actor, env_.runner.Start(LoadActor(env_.router, actor->name(), deadline), deadline), context,
+  Await(actor, env_.runner.Start(LoadActor(env_.router, actor->name(), max_bytes, deadline), deadline), context,
         [this, context, span, loaded = std::move(loaded)](Activation& activation,
                                                           absl::StatusOr<LoadedActor> stored) mutable {
           span.End(stored.status());
           loaded(absl::OkStatus());  // after a failure, Abort arranges the next wake
+          if (absl::IsOutOfRange(stored.status())) table_.NoteLarge(activation.record().name());
           if (!stored.ok()) return stored.status();
           shard_clock_ = stored->shard_clock;
           shard_clock_read_ = context.Now();
@@ -43,10 +45,11 @@ void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan
 void ShardOwner::StartStorageIo(const ActorPtr& actor, Activation::Output& output, Context& context) {
   for (const PageRead& read : output.pages) {
     const Instant deadline = context.Now() + kDefaultTimeout;
-    Await(actor, env_.runner.Start(ReadQueue(env_.router, read.prefix, read.from, read.limit, deadline), deadline),
-          context, [read](Activation& activation, auto page) {
-            return page.ok() ? activation.OnPage(read, *std::move(page)) : page.status();
-          });
+    auto reading =
+        ReadQueue(env_.router, read.prefix, read.from, read.limit, deadline, /*memory=*/nullptr, read.max_bytes);
+    Await(actor, env_.runner.Start(std::move(reading), deadline), context, [read](Activation& activation, auto page) {
+      return page.ok() ? activation.OnPage(read, *std::move(page)) : page.status();
+    });
   }
   if (output.commit.has_value()) Commit(actor, *std::move(output.commit), context);
   if (output.check) CheckHead(actor, context);

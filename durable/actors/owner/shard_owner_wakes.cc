@@ -43,13 +43,22 @@ void ShardOwner::WakeDue(Context& context) {
     return Later("due", kWakeRetryPause, &ShardOwner::WakeDue, context);
   const int64_t now_ms = TimeOf(context).wall_ms;
   const size_t max_wakes = kMaxConcurrentWakes * scale_.requests;
-  while (const std::optional<DueWindow::Due> due = waking_ < max_wakes ? due_.Pop(now_ms) : std::nullopt) {
+  while (waking_ < max_wakes) {
+    if (!env_.backlog_memory.HasRoom(table_.wakes())) {
+      Later("due", kWakeRetryPause, &ShardOwner::WakeDue, context);
+      break;
+    }
+    const std::optional<DueWindow::Due> due = due_.Pop(now_ms);
+    if (!due.has_value()) break;
     WakeActor wake{ActorOfKey(due->key).value_or(""), due->is_row ? TimeOfDueKey(due->key) : 0};
     if (wake.name.empty()) continue;
     ++waking_;
+    const int64_t reserved = table_.ExpectedBytes(wake.name);
+    env_.backlog_memory.Add(table_.wakes(), reserved);
     context.Then(context.self().Ask(wake, 2 * kDefaultTimeout),
-                 [this, context, wake](const absl::Status& woken) mutable {
+                 [this, context, wake, reserved](const absl::Status& woken) mutable {
                    --waking_;
+                   env_.backlog_memory.Add(table_.wakes(), -reserved);
                    if (!woken.ok()) WakeLater(wake.name, absl::Seconds(1), context);
                    WakeDue(context);
                  });
@@ -88,16 +97,27 @@ void ShardOwner::ScanDue(const std::string& type, const std::string& after, Cont
 void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& context) {
   if (!*leads_) return loaded(NotOwnerError());
   const bool needs_place = wake.row_ms == kDueForPlace && !table_.busy().contains(wake.name);
-  if (Backlog& backlog = BacklogOf(TypeOfActor(wake.name)); needs_place && !wake.has_turn && !backlog.open()) {
+  Backlog& backlog = BacklogOf(TypeOfActor(wake.name));
+  if (needs_place && !wake.has_turn && !backlog.open()) {
     backlog.Push(wake.name);
+    DrainBacklog(TypeOfActor(wake.name), context);
     return loaded(absl::OkStatus());
   }
   const ActivationTable::Found found = table_.Use(wake.name, /*durable=*/true);
   if (!found.actor->activation.durable()) return loaded(absl::FailedPreconditionError("the actor is not durable"));
   found.actor->woken = true;
-  if (needs_place || wake.has_turn) SetStage(*found.actor, InboxStage::kAwaitsPlace);
+  const bool enters_window = needs_place || wake.has_turn;
+  if (enters_window) SetStage(*found.actor, InboxStage::kAwaitsPlace);
   found.actor->activation.Wake(wake.row_ms);
-  if (found.needs_load) return Load(found.actor, std::move(loaded), TraceSpan(), context);
+  if (found.needs_load) {
+    // WakeDue has reserved as much for the other wakes.
+    const int64_t reserved = table_.ExpectedBytes(wake.name);
+    if (enters_window) table_.Charge(*found.actor, backlog.share(), reserved);
+    found.actor->waking = !enters_window;
+    // An actor that is known to be large is loaded whatever it has by now, so that its wake cannot fail again.
+    const size_t max_bytes = reserved > BacklogMemory::kUsualActorBytes ? SIZE_MAX : BacklogMemory::kUsualActorBytes;
+    return Load(found.actor, max_bytes, std::move(loaded), TraceSpan(), context);
+  }
   loaded(absl::OkStatus());
   Advance(found.actor, context);
 }
@@ -115,7 +135,8 @@ void ShardOwner::ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const 
 Backlog& ShardOwner::BacklogOf(std::string_view type) {
   if (const auto found = backlogs_.find(type); found != backlogs_.end()) return found->second;
   const size_t window = std::max(kBacklogWindow / env_.router.map().size(), kMinBacklogWindowOfShard);
-  return backlogs_.emplace(type, Backlog(window, scale_)).first->second;
+  BacklogMemory& memory = env_.backlog_memory;
+  return backlogs_.emplace(type, Backlog(window, scale_, memory, memory.ShareOf(type))).first->second;
 }
 
 void ShardOwner::SetStage(OwnedActor& actor, InboxStage stage) {
@@ -131,6 +152,11 @@ void ShardOwner::DrainBacklog(std::string_view type, Context& context) {
   Backlog& backlog = BacklogOf(type);
   while (const auto name = backlog.Pop()) Handle(WakeActor{*name, kDueForPlace, /*has_turn=*/true}, {}, context);
   drains_backlog_ = false;
+  if (backlog.awaits_memory()) {
+    const std::string name(type);
+    const auto retry = [name](ShardOwner& self, Context& later) { self.DrainBacklog(name, later); };
+    Later("memory " + name, kWakeRetryPause, retry, context);
+  }
   if (const std::optional<std::string> after = backlog.BeginScan()) ScanDue(std::string(type), *after, context);
   if (Invariants::enabled()) CheckInvariants(type);
 }

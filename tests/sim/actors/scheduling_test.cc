@@ -343,5 +343,98 @@ TEST_F(SchedulingTest, AHandlerEndsTheRetriesAndAReplayKeepsTheShortId) {
   EXPECT_EQ(Head("job:a").dead_letters(), 1U);
 }
 
+// Backlogs of large messages, on nodes that have little memory for actors.
+class BacklogMemoryTest : public SchedulingTest {
+ protected:
+  static constexpr int64_t kBudget = 4 << 20;
+  static constexpr int64_t kMessageBytes = 100'000;
+
+  void SetUp() override {
+    cluster_.budget.active_actor_bytes = kBudget;
+    SchedulingTest::SetUp();
+  }
+
+  static std::string HostingBulk(int concurrency) {
+    return StrCat("concurrency: ", concurrency,
+                  " types { name: 'bulk' durable: true turn_timeout_ms: 3600000 methods { name: 'note' } "
+                  "methods { name: 'sleep' } }");
+  }
+  void QueueLarge(int actors, int messages) {
+    const std::string text = '"' + std::string(kMessageBytes, 'x') + '"';
+    for (int i = 0; i < actors * messages; ++i) {
+      ASSERT_EQ(Tell(MethodCall(StrCat("bulk:", i % actors), "note", text)), "accepted");
+      Measure();
+    }
+  }
+  void Measure() {
+    for (const std::string& node : cluster_.ReadyNodes()) {
+      for (const auto& [type, stats] : cluster_.node(node)->virtual_actors().stats().All()) {
+        if (type == "bulk") peak_bytes_ = std::max(peak_bytes_, stats->inbox_messages * kMessageBytes);
+      }
+    }
+  }
+  void ExpectDrained(const FakeWorker& worker, int actors, int messages) {
+    const auto done = [&] {
+      Measure();
+      return worker.turns >= actors * messages;
+    };
+    ASSERT_TRUE(cluster_.simulator().RunUntil(done, Minutes(5)));
+    ASSERT_TRUE(cluster_.Eventually([&] { return CountRows("q") == 0; }));
+    for (int i = 0; i < actors; ++i) EXPECT_EQ(Head(StrCat("bulk:", i)).state().protobuf(), StrCat(messages));
+  }
+
+  int64_t peak_bytes_ = 0;  // of the messages that one node has had in memory
+};
+
+TEST_F(BacklogMemoryTest, ABacklogThatGrowsBehindASlowWorkerStaysOnDisk) {
+  FakeWorker& worker = Connect("n2", HostingBulk(4));
+  worker.delay = Seconds(20);
+  QueueLarge(80, 4);
+  worker.delay = Milliseconds(100);
+  ExpectDrained(worker, 80, 4);
+  EXPECT_LE(peak_bytes_, 3 * kBudget / 2);
+}
+
+TEST_F(BacklogMemoryTest, ABacklogIsLoadedInPartsAfterARestartAndKeepsAllPlacesBusy) {
+  Connect("n2", HostingBulk(4)).Kill();
+  QueueLarge(40, 10);
+  RestartAll();
+  FakeWorker& worker = Connect("n2", HostingBulk(4));
+  worker.delay = Milliseconds(100);
+  ExpectDrained(worker, 40, 10);
+  EXPECT_LE(peak_bytes_, 3 * kBudget / 2);
+  EXPECT_EQ(worker.most_at_once, 4U);
+}
+
+TEST_F(BacklogMemoryTest, TheLargeInboxesOfRelease07AreLoadedOneAtATime) {
+  Connect("n2", HostingBulk(4)).Kill();
+  QueueLarge(24, 16);
+  for (int i = 0; i < 24; ++i) {
+    EditRow(durable::ActorKeys(StrCat("bulk:", i)).Head(), [](std::string& row) {
+      durable::pb::ActorHead head;
+      ASSERT_TRUE(head.ParseFromString(row));
+      head.clear_overflow();
+      row = head.SerializeAsString();
+    });
+  }
+  RestartAll();
+  FakeWorker& worker = Connect("n2", HostingBulk(4));
+  worker.delay = Milliseconds(100);
+  ExpectDrained(worker, 24, 16);
+  EXPECT_LE(peak_bytes_, 5 * kBudget / 2);
+}
+
+TEST_F(BacklogMemoryTest, ATypeThatHoldsItsMemoryStopsNeitherOtherTypesNorAsksBetweenItsActors) {
+  const FakeWorker& stuck = Connect("n2", HostingBulk(1));
+  Queue(1, 3'000'000, "bulk");
+  QueueLarge(80, 2);
+  const FakeWorker& other = Connect("n3", Hosting(100));
+  Queue(300, 1000);
+  EXPECT_TRUE(cluster_.Eventually([&] { return CountRows("q{job:") == 0; }));
+  EXPECT_EQ(other.most_at_once, 100U);
+  ASSERT_EQ(stuck.turns, 1);
+  EXPECT_EQ(Await(BeginNested("bulk:0", "bulk:79")), "3") << "after the two messages that wait in the backlog";
+}
+
 }  // namespace
 }  // namespace troupe::sim

@@ -72,7 +72,7 @@ class KeyStreamTest(RoutingScenario):
         before = [self.sdk.send("increment", key=self.key, by="1") for _ in range(20)]
         huge = self.sdk.send("set", key=self.key, value=bytes(5 * MIB))
         after = [self.sdk.send("increment", key=self.key, by="1") for _ in range(20)]
-        self.assert_fails(huge, "INVALID_ARGUMENT", "RESOURCE_EXHAUSTED")
+        self.assert_fails(huge, "INVALID_ARGUMENT")
         self.assertEqual(sorted(each.result().int64("value") for each in before + after), list(range(1, 41)))
 
     def test_calls_beyond_the_limits_of_a_stream_wait_for_their_turn(self) -> None:

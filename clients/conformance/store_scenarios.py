@@ -47,6 +47,9 @@ class KeyTest(Scenario):
         for bad_key, bad_value in ((b"", b""), (key + b"k", b""), (key, value + b"v")):
             self.assert_fails(self.sdk.send("set", key=bad_key, value=bad_value), "INVALID_ARGUMENT")
 
+    def test_a_request_of_any_size_is_invalid_and_not_overload(self):
+        self.assert_fails(self.sdk.send("set", key=self.key, value=bytes(17 * MIB)), "INVALID_ARGUMENT", "OUT_OF_RANGE")
+
     def test_a_list_has_all_pages_in_order(self):
         keys = [b"{%s}%04d" % (self.key, i) for i in range(1100)]
         for part in (keys[600:], keys[:600]):

@@ -7,9 +7,6 @@
 namespace troupe {
 namespace {
 
-// A larger request gets RESOURCE_EXHAUSTED, as from other gRPC servers. Up to here INVALID_ARGUMENT is more precise.
-constexpr size_t kPlainlyTooLarge = 16 << 20;
-
 // Moves bytes to `out` until it has `size`. Returns whether it does.
 bool FillTo(size_t size, std::string_view& bytes, std::string& out) {
   const std::string_view part = bytes.substr(0, size - out.size());
@@ -38,8 +35,9 @@ absl::Status MessageReader::CheckStart(size_t max_bytes, bool gzip) const {
     return absl::UnimplementedError("this compression is not supported; use grpc-encoding gzip, or none");
   }
   if (start_.size <= max_bytes) return absl::OkStatus();
-  const std::string why = absl::StrCat("a request has at most ", max_bytes, " bytes, and this one has ", start_.size);
-  return start_.size > kPlainlyTooLarge ? absl::ResourceExhaustedError(why) : absl::InvalidArgumentError(why);
+  // Other gRPC servers answer RESOURCE_EXHAUSTED. Here that means overload, and would invite retries without end.
+  return absl::InvalidArgumentError(
+      absl::StrCat("a request has at most ", max_bytes, " bytes, and this one has ", start_.size));
 }
 
 std::string MessageReader::TakeMessage() { return std::exchange(body_, std::string()); }

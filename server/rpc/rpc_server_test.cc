@@ -209,7 +209,7 @@ TEST(RpcServerTest, WhatIsNoCallIsRefusedAloneAndTheOthersGoOn) {
       {Code::kUnimplemented, "/steal", TestCaller::Message("")},
       {Code::kUnimplemented, "/echo", std::string("\1\0\0\0\1x", 6)},  // compressed
       {Code::kInvalidArgument, "/echo", TestCaller::Message(std::string(kLargest + 1, 'x'))},
-      {Code::kResourceExhausted, "/echo", std::string("\0\x10\0\0\0x", 6)},  // the first byte of 256 MiB
+      {Code::kInvalidArgument, "/echo", std::string("\0\x10\0\0\0x", 6)},  // the first byte of 256 MiB
       {Code::kInternal, "/echo", ""},
       {Code::kInternal, "/echo", std::string("\0\0\0\0\5x", 6)},  // one byte of five
       {Code::kInternal, "/echo", TestCaller::Message("1") + TestCaller::Message("2")},

@@ -90,7 +90,7 @@ os.kill(os.getpid(), signal.SIGSTOP)""" % n1.address], env={**os.environ, "PYTHO
         calls = [channel.unary_unary("/troupe.kv.v1.KvService/Set").future(request, timeout=60) for channel in channels]
         self.assert_serves(n1)
         for call in calls:
-            self.assertEqual(call.exception().code(), Code.RESOURCE_EXHAUSTED)
+            self.assertEqual(call.exception().code(), Code.INVALID_ARGUMENT)
         for channel in channels:
             channel.close()
         self.assertLess(peak_memory(n1) - before, 64)

@@ -267,9 +267,8 @@ class LimitTest(ClientTest):
         self.assertEqual(self.get(b"a").value, value)
 
     def test_a_message_above_four_mebibytes_is_refused_for_good_and_the_node_goes_on(self):
-        # RESOURCE_EXHAUSTED without a hint when to try again is final, too.
-        for mebibytes, code in ((5, Code.INVALID_ARGUMENT), (15, Code.INVALID_ARGUMENT), (17, Code.RESOURCE_EXHAUSTED)):
-            error = self.assert_refused(code, self.kv.Set, set_request(b"a", bytes(mebibytes << 20)))
+        for mebibytes in (5, 15, 17):
+            error = self.assert_refused(Code.INVALID_ARGUMENT, self.kv.Set, set_request(b"a", bytes(mebibytes << 20)))
             self.assertNotIn("grpc-status-details-bin", dict(error.trailing_metadata()))
         self.assert_missing(b"a")
         self.set(b"a", b"1")

@@ -123,7 +123,7 @@ void AuthService::EndTurn(const std::shared_ptr<Change>& change, const absl::Sta
 }
 
 void AuthService::Attempt(const std::shared_ptr<Change>& change) {
-  ReadRows(change->deadline - executor_.Now(), [this, change](const absl::StatusOr<AuthRows>& rows) {
+  ReadRowsForEdit(change->deadline - executor_.Now(), [this, change](const absl::StatusOr<AuthRows>& rows) {
     if (!rows.ok()) return EndTurn(change, rows.status());
     Commit(change, *rows);
   });
@@ -178,6 +178,19 @@ void AuthService::ReadRows(Duration timeout, Done<AuthRows> done) {
         done(absl::Status(unanswered ? absl::StatusCode::kUnavailable : status.code(),
                           absl::StrCat("cannot read the users and roles: ", status.message())));
       });
+}
+
+void AuthService::ReadRowsForEdit(Duration timeout, Done<AuthRows> done) {
+  ReadRows(timeout, [this, done = std::move(done)](absl::StatusOr<AuthRows> rows) mutable {
+    if (!rows.ok()) return done(rows.status());
+    auto [moved, reply] = MakeFuture<void>();
+    std::move(moved).Then([rows = std::move(rows), done = std::move(done)](const absl::Status& status) mutable {
+      if (status.ok()) return done(std::move(rows));
+      done(absl::UnavailableError("this node is too busy to change users, or is stopping; retry"));
+    });
+    // If the work is refused, its reply is dropped, which ends the future with an error.
+    (void)executor_.RunBlocking([reply = std::move(reply)]() mutable { reply(absl::OkStatus()); });
+  });
 }
 
 void AuthService::ReadRowsShared(SharedReader reader) {

@@ -45,11 +45,13 @@ class AuthService {
   void RevokeToken(const auth::v1::RevokeTokenRequest& request, Duration timeout,
                    Done<auth::v1::RevokeTokenResponse> done);
 
-  // These three serve etcd's Auth service, which has its own functions on the rows. `edit` runs again after each
+  // These four serve etcd's Auth service, which has its own functions on the rows. `edit` runs again after each
   // conflict. Its change is answered when all healthy nodes have had the time to load it.
   void ChangeRows(std::function<absl::Status(AuthRows&)> edit, Duration timeout,
                   absl::AnyInvocable<void(const absl::Status&)> done);
   void ReadRows(Duration timeout, Done<AuthRows> done);
+  // Unlike with ReadRows, `done` gets the rows on a thread where long work holds up no replica.
+  void ReadRowsForEdit(Duration timeout, Done<AuthRows> done);
   // For calls that any user may make. Concurrent ones share a read, so they cannot fill the memory with rows.
   using SharedReader = absl::AnyInvocable<void(const absl::StatusOr<AuthRows>&)>;
   void ReadRowsShared(SharedReader reader);

@@ -37,27 +37,11 @@ bool ProtectsRoot(const UserChangeContext& context, const AuthRows& rows) {
   return rows.etcd_auth_enabled && context.keyspace == kDefaultKeyspace;
 }
 
-bool IsValidRange(const std::string& key, const std::string& range_end) {
-  return !key.empty() && (range_end.empty() || range_end == std::string(1, '\0') || key < range_end);
-}
-
-// The limits on a user's prefixes apply to its ranges too, and for the same reasons.
-bool FitsRangeLimits(const AuthRows& rows, const UserRow& user) {
-  const std::vector<const EtcdPermission*> permissions = rows.EtcdPermissionsOf(user);
-  size_t bytes = 0;
-  for (const EtcdPermission* each : permissions) bytes += each->key().size() + each->range_end().size();
-  return permissions.size() <= auth::kMaxPrefixes && bytes <= auth::kMaxPrefixBytes;
-}
-
-// Checks the role by itself, and each of its users.
-bool RoleFitsRangeLimits(const AuthRows& rows, const std::string& keyspace, const std::string& role) {
-  UserRow only_this_role;
-  only_this_role.set_keyspace(keyspace);
-  only_this_role.mutable_etcd()->add_roles(role);
-  return FitsRangeLimits(rows, only_this_role) && std::ranges::all_of(rows.users, [&](const auto& entry) {
-           const UserRow& user = entry.second;
-           return user.keyspace() != keyspace || !HasEtcdRole(user, role) || FitsRangeLimits(rows, user);
-         });
+bool UsersOfRoleFitRangeLimits(const AuthRows& rows, const std::string& keyspace, const std::string& role) {
+  return std::ranges::all_of(rows.users, [&](const auto& entry) {
+    const UserRow& user = entry.second;
+    return user.keyspace() != keyspace || !HasEtcdRole(user, role) || FitsRangeLimits(rows, user);
+  });
 }
 
 // Returns whether the role had a permission for exactly this range.
@@ -215,7 +199,9 @@ absl::Status ApplyChange(const etcdserverpb::AuthRoleGrantPermissionRequest& req
             [](const EtcdPermission* a, const EtcdPermission* b) {
               return std::tie(a->key(), a->range_end()) < std::tie(b->key(), b->range_end());
             });
-  return RoleFitsRangeLimits(rows, context.keyspace, request.name()) ? absl::OkStatus() : kRequestTooLarge();
+  const bool fits = RoleFitsRangeLimits(rows, context.keyspace, request.name()) &&
+                    UsersOfRoleFitRangeLimits(rows, context.keyspace, request.name());
+  return fits ? absl::OkStatus() : kRequestTooLarge();
 }
 
 absl::Status ApplyChange(const etcdserverpb::AuthRoleRevokePermissionRequest& request, const UserChangeContext& context,
@@ -235,6 +221,24 @@ absl::Status CheckCallerIsRoot(const std::string& user, const std::string& token
   const bool is_root = caller != nullptr && caller->IsKeyspaceRoot() && !caller->keyspace_read_only &&
                        KeyspaceOfUser(*caller) == keyspace;
   return is_root ? absl::OkStatus() : kPermissionDenied();
+}
+
+bool IsValidRange(const std::string& key, const std::string& range_end) {
+  return !key.empty() && (range_end.empty() || range_end == std::string(1, '\0') || key < range_end);
+}
+
+bool FitsRangeLimits(const AuthRows& rows, const UserRow& user) {
+  const std::vector<const EtcdPermission*> permissions = rows.EtcdPermissionsOf(user);
+  size_t bytes = 0;
+  for (const EtcdPermission* each : permissions) bytes += each->key().size() + each->range_end().size();
+  return permissions.size() <= auth::kMaxPrefixes && bytes <= auth::kMaxPrefixBytes;
+}
+
+bool RoleFitsRangeLimits(const AuthRows& rows, const std::string& keyspace, const std::string& role) {
+  UserRow only_this_role;
+  only_this_role.set_keyspace(keyspace);
+  only_this_role.mutable_etcd()->add_roles(role);
+  return FitsRangeLimits(rows, only_this_role);
 }
 
 absl::Status CheckEtcdShare(const AuthRows& before, const AuthRows& after) {

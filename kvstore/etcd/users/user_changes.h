@@ -61,6 +61,12 @@ absl::Status ApplyChange(const etcdserverpb::AuthRoleRevokePermissionRequest& re
 absl::Status CheckCallerIsRoot(const std::string& user, const std::string& token_id, const std::string& keyspace,
                                const AuthRows& rows);
 
+// Whether a role may have this range.
+bool IsValidRange(const std::string& key, const std::string& range_end);
+// The limits on a user's prefixes apply to its ranges too, and for the same reasons. A role must fit them by itself.
+bool FitsRangeLimits(const AuthRows& rows, const internal::v1::UserRow& user);
+bool RoleFitsRangeLimits(const AuthRows& rows, const std::string& keyspace, const std::string& role);
+
 // kNoSpace if the rows have grown beyond etcd's share of their limits.
 absl::Status CheckEtcdShare(const AuthRows& before, const AuthRows& after);
 

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -190,6 +191,36 @@ TEST_F(UserChangesTest, AnImportKeepsPasswordsAndRangesAndMayBeRepeated) {
     EXPECT_TRUE(app.etcd.readable.Contains(KeyBounds{"a", "c"}) && app.etcd.writable.Contains(KeyBounds{"a", "c"}));
     EXPECT_EQ(policy.FindToken(TokenOfPassword(*app.etcd.password, "pw").value())->user->name, "app");
   }
+}
+
+TEST_F(UserChangesTest, AnImportStoresWhatSingleGrantsWouldAndKeepsTheirLimits) {
+  const auto response = Import(R"(keyspace: 'default'
+      roles { name: 'b' permissions { key: 'z' read: true } permissions { key: 'y' range_end: 'x' read: true }
+              permissions { range_end: '\0' write: true } }
+      roles { name: 'a' } users { name: 'u' no_password: true roles: ['root', 'b', 'missing', 'a', 'b'] })");
+  EXPECT_THAT(response.value().skipped(), ElementsAre(HasSubstr("a range of role \"b\"")));
+  const auto imported = std::exchange(rows_, {}).Encode();
+  ASSERT_TRUE(Change<pb::AuthUserAddRequest>("name: 'u' options { no_password: true }").ok());
+  for (const std::string role : {"a", "b"}) ASSERT_TRUE(Change<pb::AuthRoleAddRequest>("name: '" + role + "'").ok());
+  for (const std::string range : {"key: 'z'", R"(key: '\0' range_end: '\0' permType: WRITE)"}) {
+    ASSERT_TRUE(Change<pb::AuthRoleGrantPermissionRequest>("name: 'b' perm { " + range + " }").ok());
+  }
+  for (const std::string role : {"root", "b", "a"}) {
+    ASSERT_TRUE(Change<pb::AuthUserGrantRoleRequest>("user: 'u' role: '" + role + "'").ok());
+  }
+  EXPECT_EQ(rows_.Encode(), imported);
+
+  const auto error_of = [&](const std::string& text) {
+    return std::string(Import("keyspace: 'default' " + text).status().message());
+  };
+  const auto role_with = [](const std::string& name, size_t bytes) {
+    return absl::StrCat("roles { name: '", name, "' permissions { read: true key: '", std::string(bytes, 'k'),
+                        "' } } ");
+  };
+  EXPECT_THAT(error_of(role_with("c", auth::kMaxPrefixBytes + 1)), HasSubstr("role \"c\" has more than"));
+  EXPECT_THAT(error_of(role_with("c", auth::kMaxPrefixBytes) + "users { name: 'v' roles: ['b', 'c'] }"),
+              HasSubstr("user \"v\" has more than"));
+  EXPECT_THAT(error_of(role_with("root", auth::kMaxPrefixBytes)), HasSubstr("user \"u\" has more than"));
 }
 
 TEST_F(UserChangesTest, AnImportHarmsNoExistingUser) {

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -36,6 +38,8 @@ absl::Status TooManyRangesError(const char* kind, const std::string& name) {
       auth::kMaxPrefixBytes >> 10, " KiB of them; nothing was imported; give it fewer in etcd, or add --skip-users"));
 }
 
+// It writes each role and user whole, and checks the limits once. A series of single grants would take cubic time,
+// since each of those checks all ranges of the users that it affects.
 class UserImport {
  public:
   UserImport(const ImportRequest& request, bool tls_required, const RandomBytes& random, AuthRows& rows)
@@ -51,6 +55,11 @@ class UserImport {
     }
     for (const ImportRequest::EtcdUser& user : request_.users()) {
       if (absl::Status added = AddUser(user); !added.ok()) return added;
+    }
+    // This includes the users that stay as they are, which may have the role root.
+    for (const auto& [name, user] : rows_.users) {
+      if (user.keyspace() == context_.keyspace && !FitsRangeLimits(rows_, user))
+        return TooManyRangesError("user", name);
     }
     if (absl::Status safe = CheckOtherUsers(); !safe.ok()) return safe;
     if (absl::Status safe = KeepProtection(); !safe.ok()) return safe;
@@ -68,31 +77,31 @@ class UserImport {
       return absl::OkStatus();
     }
     if (std::cmp_greater(role.permissions_size(), auth::kMaxPrefixes)) return TooManyRangesError("role", role.name());
-    rows_.roles[EtcdRoleName(context_.keyspace, role.name())].Clear();
     // etcd can hold two permissions for one range, and then applies both.
     std::map<std::pair<std::string, std::string>, auth::v1::EtcdPermission> by_range;
     for (const auth::v1::EtcdPermission& permission : role.permissions()) {
-      if (permission.read() || permission.write())
-        by_range[{permission.key(), permission.range_end()}].MergeFrom(permission);
+      if (!permission.read() && !permission.write()) continue;
+      // Older releases of etcd store "all keys" with an empty first key, which no key can have.
+      const bool has_no_start = permission.key().empty() && !permission.range_end().empty();
+      const std::string key = has_no_start ? std::string(1, '\0') : permission.key();
+      auth::v1::EtcdPermission& merged = by_range[{key, permission.range_end()}];
+      merged.set_key(key);
+      merged.set_range_end(permission.range_end());
+      merged.set_read(merged.read() || permission.read());
+      merged.set_write(merged.write() || permission.write());
     }
-    for (const auto& [range, permission] : by_range) {
-      const absl::Status granted = ApplyChange(GrantOf(role.name(), permission), context_, rows_);
-      if (granted == kRequestTooLarge()) return TooManyRangesError("role", role.name());
-      if (!granted.ok()) Skip("a range of role", role.name(), "it has no keys");
+    internal::v1::RoleRow& row = rows_.roles[EtcdRoleName(context_.keyspace, role.name())];
+    row.Clear();
+    for (auto& [range, permission] : by_range) {
+      if (IsValidRange(range.first, range.second)) {
+        *row.add_etcd_permissions() = std::move(permission);
+      } else {
+        Skip("a range of role", role.name(), "it has no keys");
+      }
     }
+    if (!RoleFitsRangeLimits(rows_, context_.keyspace, role.name())) return TooManyRangesError("role", role.name());
     response_.set_roles(response_.roles() + 1);
     return absl::OkStatus();
-  }
-
-  static etcdserverpb::AuthRoleGrantPermissionRequest GrantOf(const std::string& role,
-                                                              const auth::v1::EtcdPermission& permission) {
-    etcdserverpb::AuthRoleGrantPermissionRequest grant;
-    grant.set_name(role);
-    *grant.mutable_perm() = ToEtcdPermission(permission);
-    // Older releases of etcd store "all keys" with an empty first key, which no key can have.
-    if (permission.key().empty() && !permission.range_end().empty())
-      grant.mutable_perm()->set_key(std::string(1, '\0'));
-    return grant;
   }
 
   absl::Status AddUser(const ImportRequest::EtcdUser& user) {
@@ -125,18 +134,17 @@ class UserImport {
            absl::StrCat("it is no bcrypt hash with a cost of at most ", kMaxBcryptCost));
     }
     response_.set_users(response_.users() + 1);
-    return GrantRoles(user);
+    GrantRoles(user);
+    return absl::OkStatus();
   }
 
-  absl::Status GrantRoles(const ImportRequest::EtcdUser& user) {
-    for (const std::string& role : user.roles()) {
-      if (!IsUserName(role)) continue;  // it was skipped
-      etcdserverpb::AuthUserGrantRoleRequest grant;
-      grant.set_user(user.name());
-      grant.set_role(role);
-      if (ApplyChange(grant, context_, rows_) == kRequestTooLarge()) return TooManyRangesError("user", user.name());
+  void GrantRoles(const ImportRequest::EtcdUser& user) {
+    auto& granted = *rows_.users.at(user.name()).mutable_etcd()->mutable_roles();
+    for (const std::string_view role : std::set<std::string_view>(user.roles().begin(), user.roles().end())) {
+      std::string name(role);
+      const bool exists = name == kEtcdRootRole || rows_.roles.contains(EtcdRoleName(context_.keyspace, name));
+      if (exists && IsUserName(name)) *granted.Add() = std::move(name);
     }
-    return absl::OkStatus();
   }
 
   // A user that the import leaves as it is must not gain or lose ranges because its role is replaced.
@@ -219,11 +227,11 @@ absl::StatusOr<auth::v1::ImportEtcdUsersResponse> ImportUsers(const ImportReques
 void SubmitUserImport(AuthService& service, const ImportRequest& request, bool tls_required, Duration timeout,
                       Done<auth::v1::ImportEtcdUsersResponse> done) {
   if (request.validate_only()) {
-    return service.ReadRows(timeout,
-                            [request, tls_required, done = std::move(done)](absl::StatusOr<AuthRows> rows) mutable {
-                              if (!rows.ok()) return done(rows.status());
-                              done(ImportUsers(request, tls_required, SecureRandomBytes, *rows));
-                            });
+    return service.ReadRowsForEdit(
+        timeout, [request, tls_required, done = std::move(done)](absl::StatusOr<AuthRows> rows) mutable {
+          if (!rows.ok()) return done(rows.status());
+          done(ImportUsers(request, tls_required, SecureRandomBytes, *rows));
+        });
   }
   const auto response = std::make_shared<absl::StatusOr<auth::v1::ImportEtcdUsersResponse>>();
   const auto edit = [request, tls_required, response](AuthRows& rows) {

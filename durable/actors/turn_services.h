@@ -13,6 +13,14 @@
 
 namespace troupe {
 
+// The unfinished messages of a durable type's actors, and the disk space that is left for more.
+struct TypeBacklog {
+  uint64_t messages = 0;  // UINT64_MAX if a shard has too many to count
+  uint64_t bytes = 0;
+  uint64_t stuck_bytes = 0;       // the part of `bytes` that waits behind a message which is blocked or being retried
+  uint64_t spare_disk_bytes = 0;  // of the node that has the least; UINT64_MAX if none can measure its disk
+};
+
 // Thread-safe, and no call blocks.
 class TurnServices {
  public:
@@ -30,9 +38,8 @@ class TurnServices {
 
   // These two are for feeds. Whether a durable type has this method, and offers it to clients.
   virtual absl::Status CheckPublicMethod(const std::string& type, const std::string& method) = 0;
-  // The unfinished messages of a durable type's actors; UINT64_MAX if a shard has too many to count. It fails while a
-  // shard has no leader, and for a moment after it has got a new one.
-  virtual Future<uint64_t> CountBacklog(std::string type) = 0;
+  // It fails while a shard has no leader, and for a moment after it has got a new one.
+  virtual Future<TypeBacklog> CountBacklog(std::string type) = 0;
 };
 
 namespace durable {

@@ -75,14 +75,17 @@ class DispatcherCanary : public Actor<DispatcherCanary> {
   const std::string dispatcher_;
 };
 
-Task<uint64_t> BacklogOfType(Cluster& cluster, const durable::VirtualRouter& calls, std::string type) {
+Task<TypeBacklog> BacklogOfType(Cluster& cluster, const durable::VirtualRouter& calls, std::string type) {
   // A node that hangs delays a feed only this long.
   constexpr Duration kCountTimeout = absl::Seconds(1);
   absl::StatusOr<durable::ClusterCounts> counts = co_await durable::CountActorsOfCluster(cluster, calls, kCountTimeout);
   if (!counts.ok()) co_return counts.status();
   if (!counts->counted) co_return absl::UnavailableError("a shard has not counted its backlog yet");
   const durable::pb::TypeCounts& of_type = counts->by_type[type];
-  co_return of_type.backlog_capped() ? UINT64_MAX : of_type.backlog();
+  co_return TypeBacklog{.messages = of_type.backlog_capped() ? UINT64_MAX : of_type.backlog(),
+                        .bytes = of_type.backlog_bytes(),
+                        .stuck_bytes = of_type.stuck_bytes(),
+                        .spare_disk_bytes = counts->spare_disk_bytes};
 }
 
 class NodeTurnServices final : public TurnServices {
@@ -143,7 +146,7 @@ class NodeTurnServices final : public TurnServices {
     return status;
   }
 
-  Future<uint64_t> CountBacklog(std::string type) override {
+  Future<TypeBacklog> CountBacklog(std::string type) override {
     return runner_.Start(BacklogOfType(cluster_, calls_, std::move(type)), router_.executor().Now() + kDefaultTimeout);
   }
 
@@ -158,9 +161,10 @@ class NodeTurnServices final : public TurnServices {
 }  // namespace
 
 struct VirtualRuntime::Parts {
-  Parts(Cluster& node, Router& store, size_t memory_bytes, Random random)
+  Parts(Cluster& node, Router& store, SpareDisk spare, size_t memory_bytes, Random random)
       : cluster(node),
         router(store),
+        spare_disk(std::move(spare)),
         head_memory{static_cast<int64_t>(memory_bytes / 2)},
         instance_memory{static_cast<int64_t>(memory_bytes / 2)},
         backlog_memory(static_cast<int64_t>(memory_bytes)),
@@ -169,6 +173,7 @@ struct VirtualRuntime::Parts {
 
   Cluster& cluster;
   Router& router;
+  const SpareDisk spare_disk;
   durable::ActorMemory head_memory;
   durable::ActorMemory instance_memory;
   durable::BacklogMemory backlog_memory;
@@ -179,7 +184,8 @@ struct VirtualRuntime::Parts {
   durable::HostDirectory hosts{cluster, router.routes()};
   durable::TellSender tells{calls};
   const durable::OwnerEnv owner_env{
-      router, calls, tells, hosts, runner, stats, head_memory, backlog_memory, [this] { return next_token++; }};
+      router,    calls, tells, hosts, runner, stats, head_memory, backlog_memory, [this] { return next_token++; },
+      spare_disk};
   durable::OwnerTable owners{cluster.system(), owner_env};
   durable::VirtualRouter calls;
   NodeTurnServices services{cluster, router, calls, hosts, runner};
@@ -192,8 +198,9 @@ struct VirtualRuntime::Parts {
                                 .workers = &hosts.workers()};
 };
 
-VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random)
-    : parts_(std::make_unique<Parts>(cluster, router, memory_bytes, random)) {
+VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, SpareDisk spare_disk,
+                               size_t memory_bytes, Random random)
+    : parts_(std::make_unique<Parts>(cluster, router, std::move(spare_disk), memory_bytes, random)) {
   namespace pb = internal::v1;
   cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::CycleProbe, pb::TurnBatch, pb::HostQuery,
                  pb::ReleaseOwner, pb::DropInstance, pb::CatalogChanged, pb::CountActors, pb::Places, pb::WithdrawBatch,

@@ -12,7 +12,10 @@
 #define TROUPE_DURABLE_ACTORS_VIRTUAL_RUNTIME_H_
 
 #include <cstddef>
+#include <cstdint>
+#include <functional>
 #include <memory>
+#include <optional>
 
 #include "actor/base/random.h"
 #include "cluster/app/app.h"
@@ -30,8 +33,12 @@ namespace troupe {
 // Every node has one, since it owns the actors of the shards that it leads even if it hosts no type.
 class VirtualRuntime {
  public:
+  // How many bytes of messages the node's disk can still take; nothing if it sets no limit. Any thread may call it.
+  using SpareDisk = std::function<std::optional<uint64_t>()>;
+
   // Must be constructed before the cluster starts, and outlive the actor system.
-  VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random);
+  VirtualRuntime(Cluster& cluster, Router& router, const App& app, SpareDisk spare_disk, size_t memory_bytes,
+                 Random random);
   ~VirtualRuntime();
 
   // Call it once the cluster has started, and before the store does.

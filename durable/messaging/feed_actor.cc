@@ -21,6 +21,7 @@
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/turn_services.h"
 #include "durable/messaging/backing_messages.h"
+#include "durable/messaging/topic_feeds.h"
 
 namespace troupe {
 namespace {
@@ -33,6 +34,9 @@ constexpr size_t kMaxFedBytes = kMaxQueuedPayloadBytes;
 // Other feeds and clients add to the backlog too, so it is counted again after this many messages or this time.
 constexpr uint64_t kMessagesPerBacklogCount = 10'000;
 constexpr Duration kMaxBacklogCountAge = absl::Seconds(10);
+// The backlog may take one part in so many of the spare disk space. Its messages are in the shards' logs too, and those
+// that were handled keep their space until a compaction.
+constexpr uint64_t kSpareDiskParts = 8;
 constexpr Duration kBacklogRetryPause = absl::Milliseconds(500);
 constexpr char kIdWithoutSubject[] = "_";
 
@@ -62,20 +66,18 @@ class FeedActor : public DurableActor<pb::FedPage> {
     if (absl::Status offered = services.CheckPublicMethod(request.actor_type(), request.method()); !offered.ok()) {
       co_return offered;
     }
-    if (allowance_ == 0 || context.Now() - counted_at_ > kMaxBacklogCountAge) {
-      const absl::StatusOr<uint64_t> backlog = co_await services.CountBacklog(request.actor_type());
+    if (allowance_.messages == 0 || allowance_.bytes == 0 || context.Now() - counted_at_ > kMaxBacklogCountAge) {
+      const absl::StatusOr<TypeBacklog> backlog = co_await services.CountBacklog(request.actor_type());
       // This passes with the next election, so it is no reason to report the feed as paused.
       if (!backlog.ok()) co_return context.RetryLater(kBacklogRetryPause, durable::CauseOf(backlog.status()));
-      allowance_ = 0;
+      allowance_ = {};
       counted_at_ = context.Now();
-      if (*backlog >= kMaxFedBacklog) {
-        co_return absl::FailedPreconditionError(absl::StrCat("the actor type ", request.actor_type(),
-                                                             " has a backlog of ", kMaxFedBacklog,
-                                                             " messages or more, or too many in one shard to count"));
-      }
-      allowance_ = std::min(kMaxFedBacklog - *backlog, kMessagesPerBacklogCount);
+      const absl::StatusOr<FeedRoom> room = RoomForFeeds(request.actor_type(), *backlog);
+      if (!room.ok()) co_return room.status();
+      // All feeds of the topic may have found the same room just now.
+      allowance_ = {std::min(room->messages, kMessagesPerBacklogCount), room->bytes / TopicFeeds::kMaxFeeds};
     }
-    const size_t limit = std::min({kMaxFedMessages, allowance_, request.last() + 1 - request.next()});
+    const size_t limit = std::min({kMaxFedMessages, allowance_.messages, request.last() + 1 - request.next()});
     const absl::StatusOr<EventPage> page =
         co_await services.ReadEvents(absl::StrCat(kTopicActorType, ":", request.topic()), request.next(), limit);
     if (!page.ok()) co_return page.status();
@@ -104,22 +106,42 @@ class FeedActor : public DurableActor<pb::FedPage> {
       }
       pb::QueuedMessage message = MessageForSubject(request, sequence, std::move(stored));
       const bool is_first = bytes == 0;
-      bytes += message.ByteSizeLong();
+      const uint64_t size = message.ByteSizeLong();
+      bytes += size;
       fed.set_next(event.sequence());
       if (!is_first && bytes > kMaxFedBytes) break;
       durable::PrivilegedTurn(context).Send(std::move(message));
       fed.set_next(event.sequence() + 1);
-      --allowance_;
+      --allowance_.messages;
+      allowance_.bytes -= std::min(allowance_.bytes, size);
     }
     return fed;
   }
 
-  // How many messages it may send before it counts the backlog again.
-  uint64_t allowance_ = 0;
+  // What it may send before it counts the backlog again. The last page may exceed the bytes.
+  FeedRoom allowance_;
   absl::Time counted_at_;
 };
 
 }  // namespace
+
+absl::StatusOr<FeedRoom> RoomForFeeds(const std::string& type, const TypeBacklog& backlog) {
+  const auto too_large = [&](const auto&... size) {
+    return absl::FailedPreconditionError(absl::StrCat("the actor type ", type, " has a backlog of ", size...));
+  };
+  if (backlog.messages >= kMaxFedBacklog) {
+    return too_large(kMaxFedBacklog, " messages or more, or too many in one shard to count");
+  }
+  const uint64_t ready_bytes = backlog.bytes - std::min(backlog.bytes, backlog.stuck_bytes);
+  if (ready_bytes >= kMaxFedBacklogBytes) return too_large(kMaxFedBacklogBytes >> 20, " MiB or more");
+  // One page is always allowed, because a quorum may accept writes although one node's disk is full.
+  const uint64_t disk_bytes = std::max<uint64_t>(backlog.spare_disk_bytes / kSpareDiskParts, kMaxFedBytes);
+  if (backlog.bytes >= disk_bytes) {
+    return too_large("1/", kSpareDiskParts, " or more of the spare disk space of the fullest node");
+  }
+  return FeedRoom{.messages = kMaxFedBacklog - backlog.messages,
+                  .bytes = std::min(kMaxFedBacklogBytes - ready_bytes, disk_bytes - backlog.bytes)};
+}
 
 void AddFeedActor(App& app) {
   app.Virtual<FeedActor, Internal<pb::FeedPage>>(kFeedActorType, VirtualOptions{.dispatch = Dispatch()});

@@ -7,13 +7,26 @@
 #include <cstdint>
 #include <string>
 
+#include "absl/status/statusor.h"
 #include "cluster/app/app.h"
 
 namespace troupe {
 
-// Messages between actors overflow to disk. Without this limit on its type's backlog, a feed would copy a whole topic
+struct TypeBacklog;
+
+// Messages between actors overflow to disk. Without these limits on its type's backlog, a feed would copy a whole topic
 // into inboxes, and show no lag.
 inline constexpr uint64_t kMaxFedBacklog = 100'000;
+// This limit leaves out the inboxes that are stuck, so that a subject which keeps failing does not stop the others.
+inline constexpr uint64_t kMaxFedBacklogBytes = 256 << 20;
+
+// What feeds may add to a backlog. Neither number is 0.
+struct FeedRoom {
+  uint64_t messages = 0;
+  uint64_t bytes = 0;
+};
+// The error says why the feeds of `type` must wait.
+absl::StatusOr<FeedRoom> RoomForFeeds(const std::string& type, const TypeBacklog& backlog);
 
 void AddFeedActor(App& app);
 

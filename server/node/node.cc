@@ -133,6 +133,14 @@ std::vector<Problem> WarningsOfLedShards(etcd::EtcdService& keyspaces, const Lag
   return warnings;
 }
 
+VirtualRuntime::SpareDisk SpareDiskOf(const Env& env) {
+  return [account = env.disk.space, stores_messages = env.placement.storage]() -> std::optional<uint64_t> {
+    const NodeSpace space = account->Report();
+    if (!stores_messages || !space.spare_bytes.has_value()) return std::nullopt;
+    return std::max<int64_t>(0, *space.spare_bytes - static_cast<int64_t>(space.reserved_bytes));
+  };
+}
+
 }  // namespace
 
 App WithReservedTypes(App app) {
@@ -180,8 +188,9 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       actor_service_(cluster_),
       auth_(cluster_, router_, {.tls = env.tls, .etcd = !env.etcd_address.empty()}, env.secure_random),
       app_host_(std::make_unique<AppHost>(cluster_, WithReservedTypes(env.app == nullptr ? App() : *env.app))),
-      virtual_actors_(std::make_unique<VirtualRuntime>(
-          cluster_, router_, app_host_->app(), env.budget.active_actor_bytes, env.random.Split("virtual actors"))) {
+      virtual_actors_(std::make_unique<VirtualRuntime>(cluster_, router_, app_host_->app(), SpareDiskOf(env),
+                                                       env.budget.active_actor_bytes,
+                                                       env.random.Split("virtual actors"))) {
   EventLog& events = cluster_.health().events();
   system_->OnActorFailure([&events](const ActorFailure& failure) {
     events.Add(

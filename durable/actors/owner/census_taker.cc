@@ -86,7 +86,7 @@ Task<std::map<std::string, size_t>> CensusTaker::CountRows(std::string prefix, s
     rows.revision = std::max(rows.revision, page->revision);
     for (const KeyRecord& row : page->entries) {
       ++seen[std::string(TypeOfKey(row.key))];
-      if (int64_t* const counter = rows.CounterOf(row.key)) ++*counter;
+      rows.AddScanned(row);
     }
     if (!page->more || page->entries.empty()) co_return seen;
     after = page->entries.back().key;
@@ -169,7 +169,7 @@ Task<absl::Status> CensusTaker::WakeIfRetrying(std::string actor, uint64_t min_r
 // After the first count, any replica with the last counted write will do, which leaves a quiescent shard as it is.
 Task<ScanResult> CensusTaker::ScanKeys(const std::string& prefix, const std::string& after, size_t limit) const {
   ScanShard scan = ScanOfActorRows(prefix, after, limit);
-  scan.request.keys_only = true;
+  scan.request.max_value_bytes = 1;  // Unlike a scan of keys only, this gives the sizes of the values.
   if (has_counted_) scan.freshness.min_revision = revision_;
   return ScanWithRetry(env_.router, shard_, std::move(scan), env_.router.executor().Now() + kDefaultTimeout);
 }

@@ -1,5 +1,6 @@
 #include "durable/actors/owner/cluster_counts.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
@@ -22,6 +23,9 @@ Task<ClusterCounts> CountActorsOfCluster(Cluster& cluster, const VirtualRouter& 
   for (Future<pb::NodeCounts>& pending : reports) {
     absl::StatusOr<pb::NodeCounts> report = co_await std::move(pending);
     if (!report.ok()) continue;
+    if (report->has_spare_disk_bytes()) {
+      counts.spare_disk_bytes = std::min(counts.spare_disk_bytes, report->spare_disk_bytes());
+    }
     for (const pb::StalledWorker& worker : report->stalled_workers()) counts.stalled_workers.push_back(worker);
     for (pb::ShardCounts& shard : *report->mutable_shards()) {
       if (pb::ShardCounts& known = newest[shard.shard()]; shard.term() >= known.term()) known.Swap(&shard);

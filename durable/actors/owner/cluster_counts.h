@@ -2,6 +2,7 @@
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_CLUSTER_COUNTS_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_CLUSTER_COUNTS_H_
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
@@ -17,8 +18,9 @@ class VirtualRouter;
 struct ClusterCounts {
   std::map<std::string, pb::TypeCounts> by_type;
   std::vector<pb::StalledWorker> stalled_workers;
-  bool counted = false;   // every shard has reported its counts, which may be capped
-  bool complete = false;  // every shard was counted in full
+  uint64_t spare_disk_bytes = UINT64_MAX;  // the least that a node has reported
+  bool counted = false;                    // every shard has reported its counts, which may be capped
+  bool complete = false;                   // every shard was counted in full
 };
 
 // Asks all nodes at once about the shards that they lead, and merges the reports that arrive in time.

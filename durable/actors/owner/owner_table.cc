@@ -92,6 +92,7 @@ pb::NodeCounts OwnerTable::Counts() const {
   const absl::Time now = env_.router.executor().WallTime();
   pb::NodeCounts counts;
   for (const std::shared_ptr<const ShardCensus>& census : censuses) *counts.add_shards() = census->Report(now);
+  if (const std::optional<uint64_t> spare = env_.spare_disk_bytes()) counts.set_spare_disk_bytes(*spare);
   return counts;
 }
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -45,7 +46,8 @@ struct OwnerEnv {
   TypeStatsTable& stats;
   ActorMemory& memory;
   BacklogMemory& backlog_memory;
-  std::function<uint64_t()> new_token;  // unique in the cluster
+  std::function<uint64_t()> new_token;                        // unique in the cluster
+  std::function<std::optional<uint64_t>()> spare_disk_bytes;  // as in NodeCounts
 };
 
 // Thread-safe.

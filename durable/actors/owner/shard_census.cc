@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "cluster/app/virtual_calls.h"
@@ -12,6 +13,11 @@ namespace troupe::durable {
 namespace {
 
 constexpr size_t kMaxWaitingActors = 20'000;
+// Smaller inboxes get no entry, since their number of messages says enough about them.
+constexpr uint64_t kLeastMeasuredInboxBytes = 512;
+constexpr size_t kMaxMeasuredInboxesOfType = 20'000;
+
+uint64_t HashOfActor(const std::string& actor) { return XXH3_64bits(actor.data(), actor.size()); }
 
 template <typename Value>
 Value& EntryOfType(std::map<std::string, Value, std::less<>>& by_type, std::string_view type) {
@@ -40,6 +46,17 @@ int64_t* ShardCensus::Rows::CounterOf(std::string_view key) {
   return counter == nullptr ? nullptr : &(EntryOfType(by_type, TypeOfKey(key)).*counter);
 }
 
+void ShardCensus::Rows::AddScanned(const KeyRecord& row) {
+  if (int64_t* const counter = CounterOf(row.key)) ++*counter;
+  std::optional<std::string> actor = IsInboxKey(row.key) ? ActorOfKey(row.key) : std::nullopt;
+  if (!actor.has_value()) return;
+  if (inbox_bytes.empty() || inbox_bytes.back().first != *actor) {
+    if (!inbox_bytes.empty() && inbox_bytes.back().second < kLeastMeasuredInboxBytes) inbox_bytes.pop_back();
+    inbox_bytes.emplace_back(*std::move(actor), 0);
+  }
+  inbox_bytes.back().second += row.record.value.size() + row.left_out_bytes;
+}
+
 ShardCensus::Waiting ShardCensus::Waiting::Of(const pb::ActorHead& head, int64_t now_ms, size_t queue_limit) {
   Waiting waiting{CountOverdueReminders(head, now_ms), head.inbox().blocked(), IsFlooded(head, queue_limit)};
   waiting.retrying_since_ms = RetryingSince(head.inbox());
@@ -65,7 +82,7 @@ bool ShardCensus::OnRowWritten(const KeyWrite& write) {
 }
 
 bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
-  const uint64_t hash = XXH3_64bits(actor.data(), actor.size());
+  const uint64_t hash = HashOfActor(actor);
   MutexLock lock(mutex_);
   WaitingOfType& type = EntryOfType(waiting_, TypeOfActor(actor));
   if (waiting.flooded || type.flooded == actor) type.flooded = waiting.flooded ? actor : "";
@@ -95,6 +112,40 @@ bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
   return false;
 }
 
+void ShardCensus::SetInboxBytes(const std::string& actor, uint64_t bytes) {
+  MutexLock lock(mutex_);
+  NoteInbox(actor, bytes);
+}
+
+void ShardCensus::NoteInbox(const std::string& actor, uint64_t bytes) {
+  const bool is_measured = bytes >= kLeastMeasuredInboxBytes;
+  if (!is_measured && !inboxes_.contains(TypeOfActor(actor))) return;
+  const uint64_t hash = HashOfActor(actor);
+  InboxesOfType& type = EntryOfType(inboxes_, TypeOfActor(actor));
+  if (const auto before = type.bytes_by_actor.extract(hash)) type.bytes -= before.mapped();
+  if (!is_measured || type.bytes_by_actor.size() >= kMaxMeasuredInboxesOfType * scale_.requests) return;
+  type.bytes_by_actor.emplace(hash, bytes);
+  type.bytes += bytes;
+}
+
+void ShardCensus::SetFeedBytes(const std::string& feed, std::string_view target_type, uint64_t bytes) {
+  MutexLock lock(mutex_);
+  feeds_.erase(feed);
+  if (bytes != 0) feeds_.emplace(feed, FeedOutbox{std::string(target_type), bytes});
+}
+
+uint64_t ShardCensus::StuckBytes(const std::string& type, const WaitingOfType& waiting) const {
+  const auto inboxes = inboxes_.find(type);
+  if (inboxes == inboxes_.end()) return 0;
+  uint64_t bytes = 0;
+  for (const auto& [hash, actor] : waiting.by_actor) {
+    if (!actor.blocked && actor.retrying_since_ms == 0) continue;
+    const auto inbox = inboxes->second.bytes_by_actor.find(hash);
+    if (inbox != inboxes->second.bytes_by_actor.end()) bytes += inbox->second;
+  }
+  return bytes;
+}
+
 ShardCensus::State ShardCensus::state() const {
   MutexLock lock(mutex_);
   return state_;
@@ -114,6 +165,9 @@ void ShardCensus::OnCounted(const Rows& before, const Rows& scanned) {
     const auto found = scanned.by_type.find(type);
     counts.inbox_capped = found != scanned.by_type.end() && found->second.inbox_capped;
   }
+  // This drops what the owner has noted during the scans. Those commits make the count inexact, so it is repeated.
+  inboxes_.clear();
+  for (const auto& [actor, bytes] : scanned.inbox_bytes) NoteInbox(actor, bytes);
   scanned_revision_ = scanned.revision;
   state_.rows.capped = scanned.capped;
   state_.counted = true;
@@ -139,8 +193,14 @@ pb::ShardCounts ShardCensus::Report(absl::Time now) const {
       counts.set_dead_letters(NotNegative(rows.dead_letters));
       counts.set_suspended(NotNegative(rows.suspended));
     }
+    for (const auto& [type, inboxes] : inboxes_) types[type].set_backlog_bytes(inboxes.bytes);
+    for (const auto& [feed, outbox] : feeds_) {
+      pb::TypeCounts& counts = types[outbox.target_type];
+      counts.set_backlog_bytes(counts.backlog_bytes() + outbox.bytes);
+    }
     for (const auto& [type, waiting] : waiting_) {
       pb::TypeCounts& counts = types[type];
+      counts.set_stuck_bytes(StuckBytes(type, waiting));
       counts.set_backlog(counts.backlog() + waiting.overdue_reminders);
       counts.set_flooded(waiting.flooded);
       counts.set_blocked(waiting.blocked);
@@ -150,8 +210,8 @@ pb::ShardCounts ShardCensus::Report(absl::Time now) const {
     }
   }
   for (auto& [type, counts] : types) {
-    const uint64_t sum =
-        counts.backlog() + counts.dead_letters() + counts.suspended() + counts.unschedulable_reminders();
+    const uint64_t sum = counts.backlog() + counts.backlog_bytes() + counts.dead_letters() + counts.suspended() +
+                         counts.unschedulable_reminders();
     if (IsReservedActorType(type) || sum == 0) continue;
     counts.set_type(type);
     *report.add_types() = std::move(counts);
@@ -164,6 +224,8 @@ void AddShardCounts(const pb::ShardCounts& shard, std::map<std::string, pb::Type
     pb::TypeCounts& sum = by_type[part.type()];
     sum.set_backlog(sum.backlog() + part.backlog());
     sum.set_backlog_capped(sum.backlog_capped() || part.backlog_capped());
+    sum.set_backlog_bytes(sum.backlog_bytes() + part.backlog_bytes());
+    sum.set_stuck_bytes(sum.stuck_bytes() + part.stuck_bytes());
     sum.set_dead_letters(sum.dead_letters() + part.dead_letters());
     sum.set_suspended(sum.suspended() + part.suspended());
     if (sum.flooded().empty()) sum.set_flooded(part.flooded());

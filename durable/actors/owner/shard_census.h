@@ -4,6 +4,9 @@
 // A CensusTaker counts the rows once. From then on each write of such a row adjusts a counter, so an idle shard and a
 // shard with only keys cost nothing. A count that has overlapped with writes may be off by those, and is repeated.
 //
+// The deletion of a row does not show its size. So the bytes of the backlog are kept for each inbox: the count finds
+// them, and the owner replaces them whenever it loads or commits the actor.
+//
 // Stored counters would make all actors of a shard write one row, and periodic scans would step over many tombstones.
 //
 // Read next: census_taker.h, inspect/type_reporter.h.
@@ -17,6 +20,8 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
+#include <vector>
 
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
@@ -45,7 +50,10 @@ class ShardCensus {
   struct Rows {
     // Returns the counter of this key's type and kind; null if such rows are not counted.
     int64_t* CounterOf(std::string_view key);
+    // Counts a row that a scan has found. The rows must come in the order of their keys.
+    void AddScanned(const KeyRecord& row);
 
+    std::vector<std::pair<std::string, uint64_t>> inbox_bytes;  // by actor; only a scan fills it
     std::map<std::string, RowCounts, std::less<>> by_type;
     uint64_t revision = 0;  // they include no newer write
     uint64_t writes = 0;    // since the term began; a restored row may have an old revision
@@ -83,6 +91,10 @@ class ShardCensus {
   // For the owner. Returns whether any actor is waiting.
   bool SetWaiting(const std::string& actor, Waiting waiting);
 
+  // For the owner: the size of an actor's inbox, and of a feed's outbox, whose messages go to actors of `target_type`.
+  void SetInboxBytes(const std::string& actor, uint64_t bytes);
+  void SetFeedBytes(const std::string& feed, std::string_view target_type, uint64_t bytes);
+
   uint64_t term() const { return term_; }
   State state() const;
   // `before` is from state(), just before the scans that have found `scanned`.
@@ -107,6 +119,18 @@ class ShardCensus {
     std::string flooded;         // likewise; its senders retry, so each is noted again
   };
 
+  struct InboxesOfType {
+    std::unordered_map<uint64_t, uint64_t> bytes_by_actor;  // by the hash of its name
+    uint64_t bytes = 0;
+  };
+  struct FeedOutbox {
+    std::string target_type;
+    uint64_t bytes = 0;
+  };
+
+  void NoteInbox(const std::string& actor, uint64_t bytes) TROUPE_REQUIRES(mutex_);
+  uint64_t StuckBytes(const std::string& type, const WaitingOfType& waiting) const TROUPE_REQUIRES(mutex_);
+
   const ShardId shard_;
   const LimitScale scale_;
   const uint64_t term_;
@@ -116,6 +140,8 @@ class ShardCensus {
   std::map<std::string, WaitingOfType, std::less<>> waiting_ TROUPE_GUARDED_BY(mutex_);
   size_t waiting_actors_ TROUPE_GUARDED_BY(mutex_) = 0;
   bool waiting_capped_ TROUPE_GUARDED_BY(mutex_) = false;
+  std::map<std::string, InboxesOfType, std::less<>> inboxes_ TROUPE_GUARDED_BY(mutex_);  // by type
+  std::map<std::string, FeedOutbox> feeds_ TROUPE_GUARDED_BY(mutex_);  // those whose outbox is not empty
 };
 
 // Adds the shard's counts to those of its types.

@@ -22,6 +22,8 @@ namespace {
 
 // Beyond this, the owner takes no further calls.
 constexpr size_t kMaxBusyActors = 16384;
+// A feed's request is small, but its turn reads a page of the topic, and decodes it.
+constexpr size_t kFeedTurnBytes = 2 * kMaxPageBytes;
 constexpr Duration kCacheTickInterval = absl::Seconds(5);
 constexpr Capacity kBusyActors{
     .what = "busy actors", .of = "shard", .remedy = "add workers or nodes, or call fewer actors at once"};
@@ -125,8 +127,9 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (durable) {
     // The wakes' share must hold nothing that waits for a host, or one slow type would delay the reminders of all.
     actor->waking = actor->waking && actor->activation.only_delivers();
-    table_.Charge(*actor, actor->waking ? table_.wakes() : backlog->share(),
-                  static_cast<int64_t>(actor->activation.BacklogMemoryUsage()));
+    const bool reads_topic = type == kFeedActorType && actor->activation.has_turns_at_host();
+    const size_t bytes = actor->activation.BacklogMemoryUsage() + (reads_topic ? kFeedTurnBytes : 0);
+    table_.Charge(*actor, actor->waking ? table_.wakes() : backlog->share(), static_cast<int64_t>(bytes));
   }
   if (output.withdraws) env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   if (output.drops_instance) env_.hosts.DropInstance(actor->name());
@@ -186,6 +189,11 @@ void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context
     env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   actor->activation.Abort(StorageFailure(actor->name(), cause), /*unknown=*/!actor->commit_refused);
   table_.Remove(*actor);
+  // Its last commit may have emptied its queues. It would then not be loaded again, and its sizes would count for good.
+  if (actor->activation.loaded() && !actor->commit_refused) {
+    census_->SetInboxBytes(actor->name(), 0);
+    census_->SetFeedBytes(actor->name(), "", 0);
+  }
   waiters_.Release(actor->name());  // its last commit may have succeeded
   if (actor->woken && *leads_) RetryWake(actor->name(), cause, context);
   DrainBacklog(TypeOfActor(actor->name()), context);

@@ -1,4 +1,5 @@
 // The owner's reads and commits of actors' rows, and its probes of full disks.
+#include <algorithm>
 #include <optional>
 #include <vector>
 
@@ -7,6 +8,7 @@
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/hosts/turn_spans.h"
 #include "durable/actors/owner/shard_owner.h"
+#include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/leases/shard_scan.h"
@@ -145,9 +147,20 @@ void ShardOwner::ProbeDisks(Context& context) {
 }
 
 void ShardOwner::Measure(const Activation& activation, Context& context) {
+  const std::string& name = activation.record().name();
+  const std::string_view type = TypeOfActor(name);
+  census_->SetInboxBytes(name, activation.inbox().bytes() + activation.record().head().overflow().bytes());
+  // If the outboxes of feeds did not count, each feed could exceed the limit on its type's backlog by a full outbox.
+  if (type == kFeedActorType) {
+    const MessageQueue& outbox = activation.outbox();
+    const auto fed =
+        std::ranges::find_if(outbox.items(), [](const auto& item) { return !item.second.message.response(); });
+    const bool feeds = fed != outbox.items().end();
+    census_->SetFeedBytes(name, feeds ? TypeOfActor(fed->second.message.call().actor()) : "",
+                          feeds ? outbox.bytes() : 0);
+  }
   uint32_t inbox_capacity = 0;
   if (!activation.inbox().empty()) {
-    const std::string_view type = TypeOfActor(activation.record().name());
     const VirtualType* const local = env_.hosts.FindLocal(type);
     inbox_capacity = local != nullptr ? local->inbox_capacity : env_.hosts.catalog().InboxCapacityOf(type);
   }

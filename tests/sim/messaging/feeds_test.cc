@@ -9,7 +9,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/turn_services.h"
 #include "durable/messaging/durable_topics.h"
+#include "durable/messaging/feed_actor.h"
 #include "tests/sim/actors/operations_fixture.h"
 #include "tests/sim/messaging/messaging_fixture.h"
 
@@ -128,6 +130,62 @@ TEST_F(FeedTest, ASubjectWithAFullInboxHoldsUpNeitherOthersNorAppends) {
     ASSERT_EQ(AwaitState("sink:free", absl::StrCat(i + 1)), absl::StrCat(i + 1));
   }
   EXPECT_TRUE(cluster_.Eventually([&] { return Head("sink:stuck").inbox().size() == 1501; }));
+}
+
+TEST(FeedRoomTest, StuckInboxesCountOnlyAgainstTheDiskAndAnEmptyBacklogAlwaysHasRoom) {
+  constexpr uint64_t kLimit = kMaxFedBacklogBytes;
+  const auto room = [](uint64_t bytes, uint64_t stuck, uint64_t spare) {
+    const auto found = RoomForFeeds("sink", {.bytes = bytes, .stuck_bytes = stuck, .spare_disk_bytes = spare});
+    return found.ok() ? absl::StrCat(found->bytes) : std::string(found.status().message());
+  };
+  EXPECT_EQ(room(kLimit - 1, 0, UINT64_MAX), "1");
+  EXPECT_EQ(room(kLimit, 0, UINT64_MAX), "the actor type sink has a backlog of 256 MiB or more");
+  EXPECT_EQ(room(2 * kLimit, 2 * kLimit, UINT64_MAX), absl::StrCat(kLimit));
+  EXPECT_THAT(room(2 * kLimit, 2 * kLimit, 16 * kLimit), HasSubstr("1/8 or more of the spare disk space"));
+  EXPECT_EQ(room(0, 0, 0), absl::StrCat(kMaxQueuedPayloadBytes));
+}
+
+// Each disk has about 100 MiB to spare, of which the backlog may take an eighth.
+class SmallDiskFeedTest : public FeedTest {
+ protected:
+  static constexpr size_t kRecordBytes = 100'000;
+  static constexpr size_t kMostQueued = (16 << 20) / kRecordBytes;
+
+  void SetUp() override {
+    for (const char* node : {"n1", "n2", "n3"}) cluster_.disk_capacities[node] = 136 << 20;
+    FeedTest::SetUp();
+    Connect("n2", kSinks).Kill();
+  }
+  void AppendLarge(int records, int subjects) {
+    const std::string text = '"' + std::string(kRecordBytes, 'x') + '"';
+    for (int i = 0; i < records; ++i) Append({{absl::StrCat(i % subjects), text}});
+  }
+};
+
+TEST_F(SmallDiskFeedTest, RecordsStayInTheTopicUntilWorkersTakeThemAlsoAfterARestart) {
+  AppendLarge(300, 10);
+  Feed("note");
+  cluster_.RunFor(absl::Seconds(20));
+  EXPECT_LE(CountRows("q{sink:"), kMostQueued);
+  EXPECT_THAT(Consumer().feed().paused(), HasSubstr("of the spare disk space"));
+  RestartAll();
+  cluster_.RunFor(absl::Seconds(20));
+  EXPECT_LE(CountRows("q{sink:"), kMostQueued);
+  const FakeWorker& worker = Connect("n2", kSinks);
+  for (int i = 0; i < 10; ++i) EXPECT_EQ(AwaitState(absl::StrCat("sink:", i), "30"), "30");
+  EXPECT_EQ(worker.turns, 300);
+  EXPECT_EQ(Consumer().feed().paused(), "");
+}
+
+TEST_F(SmallDiskFeedTest, ManyFeedsShareTheLimit) {
+  AppendLarge(40, 1);
+  for (int i = 0; i < 10; ++i) {
+    OnTopic(&DurableTopics::CreateFeed, absl::StrCat("consumer: 'c", i, "' actor_type: 'sink' method: 'note'"));
+  }
+  cluster_.RunFor(absl::Seconds(20));
+  EXPECT_LE(CountRows("q{sink:"), kMostQueued + 10 * kMaxQueuedPayloadBytes / kRecordBytes) << "and a page each";
+  Connect("n2", kSinks);
+  EXPECT_EQ(AwaitState("sink:0", "400"), "400");
 }
 
 TEST_F(FeedTest, ItPausesWithAWarningUntilItsTypeOffersItsMethod) {

@@ -40,8 +40,7 @@ absl::StatusOr<std::string> TokenAfterHeads(const Router& router, const Page& pa
 // kDataLoss means that a row cannot be parsed; the other errors are those of Router. A read for a client passes
 // `memory`, and then stays within the node's budget. ReadEvents always does, at least until it returns.
 Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline, ResultMemory* memory = nullptr);
-// kAborted: the actor committed meanwhile. kOutOfRange: messages or events remain after it has read `max_bytes` of
-// them.
+// kAborted: the actor committed meanwhile. kOutOfRange: its messages and events have more than `max_bytes`.
 Task<LoadedActor> LoadActor(Router& router, std::string actor, size_t max_bytes, Instant deadline);
 // One page of the inbox, the outbox or the dead letters, given that queue's prefix from ActorKeys. It begins with the
 // sequence number `from`, and has at most `limit` messages. Unless it has only one, it has at most 2 MiB and

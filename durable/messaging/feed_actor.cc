@@ -21,7 +21,6 @@
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/turn_services.h"
 #include "durable/messaging/backing_messages.h"
-#include "durable/messaging/topic_feeds.h"
 
 namespace troupe {
 namespace {
@@ -37,6 +36,8 @@ constexpr Duration kMaxBacklogCountAge = absl::Seconds(10);
 // The backlog may take one part in so many of the spare disk space. Its messages are in the shards' logs too, and those
 // that were handled keep their space until a compaction.
 constexpr uint64_t kSpareDiskParts = 8;
+// Feeds of other topics, and those that are created a moment later, may find the same room in the backlog.
+constexpr uint32_t kMinSharesOfRoom = 10;
 constexpr Duration kBacklogRetryPause = absl::Milliseconds(500);
 constexpr char kIdWithoutSubject[] = "_";
 
@@ -75,7 +76,8 @@ class FeedActor : public DurableActor<pb::FedPage> {
       const absl::StatusOr<FeedRoom> room = RoomForFeeds(request.actor_type(), *backlog);
       if (!room.ok()) co_return room.status();
       // All feeds of the topic may have found the same room just now.
-      allowance_ = {std::min(room->messages, kMessagesPerBacklogCount), room->bytes / TopicFeeds::kMaxFeeds};
+      allowance_ = {std::min(room->messages, kMessagesPerBacklogCount),
+                    room->bytes / std::max(request.feeds(), kMinSharesOfRoom)};
     }
     const size_t limit = std::min({kMaxFedMessages, allowance_.messages, request.last() + 1 - request.next()});
     const absl::StatusOr<EventPage> page =

@@ -85,6 +85,7 @@ void TopicFeeds::RequestPageIfBehind(Topic::Consumer& consumer) {
   page.set_last(topic_.last());
   page.set_actor_type(feed.actor_type());
   page.set_method(feed.method());
+  page.set_feeds(static_cast<uint32_t>(std::ranges::count_if(topic_.consumers(), &Topic::Consumer::has_feed)));
   context_.Request(FeedActorName(topic_.topic(), consumer.name()), page, feed.epoch());
   feed.set_busy(true);
 }

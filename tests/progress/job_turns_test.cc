@@ -191,6 +191,19 @@ TEST_F(JobTurnsTest, ReplayedTicksOutliveTheirReminder) {
   EXPECT_EQ(Stored("probe:a"), "billed,billed,billed");
 }
 
+TEST_F(JobTurnsTest, AReplayedTickBehindALargeMessageOutlivesItsReminder) {
+  world_.broken = true;
+  Act("probe:a", "reminders { name: 'bill' after_ms: 0 act { append: 'billed' fragile: true no_retry: true } }");
+  ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:a").dead_letters() == 1; }));
+  const std::string large(300'000, 'x');
+  Block("probe:a", "sends { actor: 'probe:b' act { append: '" + large + "' } }");
+  const uint64_t letter = cluster_.DeadLettersOf("probe:a").value().at(0).sequence();
+  ASSERT_TRUE(cluster_.ResolveDeadLetter(durable::pb::OwnerCall::REPLAY, "probe:a", letter).ok());
+  Act("probe:a", "reminders { name: 'bill' after_ms: 86400000 }");
+  Drain();
+  EXPECT_EQ(Stored("probe:a"), "billed");
+}
+
 TEST_F(JobTurnsTest, OnlyAChangedCronReminderLosesItsWaitingTick) {
   const auto cron = [](const char* name, const char* schedule) {
     return absl::StrCat("reminders { name: '", name, "' cron: '", schedule, "' act { append: '", name, "' } }");

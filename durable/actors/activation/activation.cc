@@ -123,9 +123,8 @@ void Activation::StartTurns(const ActorTime& now, const ActorConditions& conditi
   const bool can_wait = turns_.idle() && !turns_.loads_rows() && calls_.asks().empty() && InboxCanRun(now);
   in_backlog_ = conditions.backlogged && can_wait && NeedsOnlyPlace();
   // An actor that keeps sending would never go to the backlog, and each turn could add to its outbox. Deliveries need
-  // no turn, so this wait ends. A target that fails could make it last, so the wait also ends with the first failure.
-  delivers_first_ = conditions.short_of_memory && can_wait && outbox_.active() &&
-                    outbox_.queue().status().failures() == 0 && !conditions.shortage.total;
+  // no turn, so this wait ends. Messages that wait for a retry do not prolong it.
+  delivers_first_ = conditions.short_of_memory && can_wait && outbox_.active() && !conditions.shortage.total;
   if (deletion_.blocks_calls() || in_backlog_ || delivers_first_) return;
   output.turns = turns_.NextBatch(now, /*checks_state=*/woken_by_.has_value());
 }

@@ -92,7 +92,8 @@ void Inbox::Push(pb::QueuedMessage message) {
     queue_.mutable_status().set_last(record_.number_floor());
   }
   // While the overflow has messages, a new one must follow them even if memory has space, or it would run before them.
-  if (!overflow_.empty() || queue_.full() || queue_.bytes() >= kLoadedInboxBytes) {
+  // A replayed tick could be lost in the overflow (see Replay), so it stays in memory whatever the bytes there.
+  if (!overflow_.empty() || queue_.full() || (queue_.bytes() >= kLoadedInboxBytes && !message.replayed())) {
     overflow_.Push(std::move(message));
   } else {
     queue_.Push(std::move(message));

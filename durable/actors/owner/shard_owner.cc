@@ -189,8 +189,8 @@ void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context
     env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   actor->activation.Abort(StorageFailure(actor->name(), cause), /*unknown=*/!actor->commit_refused);
   table_.Remove(*actor);
-  // Its last commit may have emptied its queues. It would then not be loaded again, and its sizes would count for good.
-  if (actor->activation.loaded() && !actor->commit_refused) {
+  // Its stored queues may be empty. It would then not be loaded again, and its sizes would count for good.
+  if (actor->activation.loaded()) {
     census_->SetInboxBytes(actor->name(), 0);
     census_->SetFeedBytes(actor->name(), "", 0);
   }

@@ -160,7 +160,7 @@ void ShardOwner::Measure(const Activation& activation, Context& context) {
                           feeds ? outbox.bytes() : 0);
   }
   uint32_t inbox_capacity = 0;
-  if (!activation.inbox().empty()) {
+  if (activation.record().head().inbox().size() != 0) {
     const VirtualType* const local = env_.hosts.FindLocal(type);
     inbox_capacity = local != nullptr ? local->inbox_capacity : env_.hosts.catalog().InboxCapacityOf(type);
   }

@@ -109,7 +109,7 @@ TEST_F(AuthTest, AGrantIsInForceEverywhereAndARevocationLocallyWhenTheCallReturn
 
 TEST_F(AuthTest, ANodeWithoutAClusterMapTakesNoExactGrant) {
   cluster_.tls = true;
-  cluster_.Start("n1");
+  cluster_.SimMachines::Start("n1");  // SimCluster::Start may first split the shards, which takes a map
   v1::UpdateRoleRequest request;
   request.set_name("app");
   request.set_create(true);

@@ -1,9 +1,12 @@
 #include <map>
+#include <optional>
 #include <set>
 
 #include "gtest/gtest.h"
 #include "kvstore/fitness/partition_detector.h"
 #include "kvstore/fitness/slow_disk.h"
+#include "kvstore/fitness/stuck_lanes.h"
+#include "kvstore/storage/read_watchdog.h"
 
 namespace troupe {
 namespace {
@@ -23,6 +26,65 @@ TEST(SlowDiskTest, UnknownTimesAreNotCompared) {
   EXPECT_FALSE(IsSlowDisk(50'000, {}, /*was_slow=*/true));
   EXPECT_FALSE(IsSlowDisk(50'000, {0, 0}, /*was_slow=*/false));
   EXPECT_TRUE(IsSlowDisk(50'000, {0, 1000}, /*was_slow=*/false));
+}
+
+TEST(ReadWatchdogTest, OnlyOneReadThatLastsCountsHoweverBusyTheDiskIs) {
+  ReadWatchdog watchdog;
+  std::optional<ReadWatchdog::Read> read;
+  for (int i = 0; i < 5; ++i) {
+    read.emplace(watchdog);
+    EXPECT_EQ(watchdog.Look(), 0);
+  }
+  for (int looks = 1; looks < 5; ++looks) {
+    const ReadWatchdog::Read another(watchdog);
+    EXPECT_EQ(watchdog.Look(), looks);
+  }
+  read.reset();
+  EXPECT_EQ(watchdog.Look(), 0);
+}
+
+class StuckLaneDetectorTest : public ::testing::Test {
+ protected:
+  // Returns whether the last look has found the lane to node 2 stuck.
+  bool Look(int times = 1) {
+    bool stuck = false;
+    for (int i = 0; i < times; ++i) stuck = detector_.Look({{2, traffic_}}).contains(2);
+    return stuck;
+  }
+
+  StuckLaneDetector detector_;
+  StuckLaneDetector::Traffic traffic_ = {.sent = {50, 70}, .arrived = {3, 900}};
+};
+
+TEST_F(StuckLaneDetectorTest, ALaneIsStuckFromAFrameThatDoesNotArriveUntilAWhileAfterItsConnectionEnds) {
+  EXPECT_FALSE(Look(20)) << "the counts of both ends need not agree";
+  ++traffic_.sent[1];
+  EXPECT_FALSE(Look(StuckLaneDetector::kLooksUntilStuck - 1));
+  EXPECT_TRUE(Look());
+  EXPECT_TRUE(Look(30));
+  ++traffic_.losses[1];
+  EXPECT_TRUE(Look(StuckLaneDetector::kLooksToLinger - 1));
+  EXPECT_FALSE(Look());
+}
+
+TEST_F(StuckLaneDetectorTest, ASlowLaneWithAGrowingQueueIsNotStuck) {
+  for (int i = 0; i < 10; ++i) {
+    traffic_.sent[0] += 1000;
+    EXPECT_FALSE(Look(StuckLaneDetector::kLooksUntilStuck - 1));
+    ++traffic_.arrived[0];
+    EXPECT_FALSE(Look());
+  }
+}
+
+TEST(StuckLinksTest, TheEndWithMoreStuckLinksIsToBlame) {
+  const Beats::Hearing stuck_to_3 = {{}, {}, {3}};
+  EXPECT_TRUE(JudgeStuckLinks(1, {3}, {}).to_blame);
+  EXPECT_TRUE(JudgeStuckLinks(3, {}, {{1, stuck_to_3}}).to_blame);
+  EXPECT_FALSE(JudgeStuckLinks(2, {}, {{1, stuck_to_3}}).to_blame);
+  EXPECT_FALSE(JudgeStuckLinks(1, {3}, {{2, stuck_to_3}}).to_blame);
+  const StuckLinks of_3 = JudgeStuckLinks(3, {}, {{1, stuck_to_3}, {2, stuck_to_3}});
+  EXPECT_TRUE(of_3.to_blame);
+  EXPECT_EQ(of_3.peers, (std::set<uint32_t>{1, 2}));
 }
 
 // The view of node 1, whose peers are 2 and 3.

@@ -12,6 +12,10 @@ std::vector<SpaceShortage> SplitShortages(const ClusterMap& map, const NodeCondi
     if (!conditions.IsUp(shortage.node)) continue;
     if (const auto space = conditions.space.find(shortage.node); space != conditions.space.end()) {
       shortage.needed_bytes = SplitPeakBytes(space->second->SizeOf(shard));
+      // A node whose last attempt has run out of space asks for more.
+      if (const SpaceClaim* const claim = space->second->WaitingSplitOf(shard)) {
+        shortage.needed_bytes = std::max(shortage.needed_bytes, claim->bytes);
+      }
       shortage.missing_bytes = space->second->MissingFor(shortage.needed_bytes);
     }
     const bool refuses =

@@ -17,18 +17,27 @@ bool CatchUpGate::Admits(const raft::Raft& raft, const raft::Message& message, I
   if (message.index > raft.log().last_index()) return true;  // Raft refuses it, and tells the leader where the log ends
   // A failed write to the log would stop the node.
   if (host_.beats != nullptr && host_.beats->own_disk().room == DiskRoom::kNone) return Pause(now);
-  // New entries may be needed for the quorum, and the leader has checked that a quorum has the space for them.
-  const bool catches_up = message.entries.front()->index <= message.commit && shard_ != kMapShard;
-  uint64_t bytes = 0;
-  if (catches_up) {
-    for (const raft::EntryPtr& entry : message.entries) bytes += entry->bytes();
-  }
-  const bool fits = !catches_up || host_.disk.space->AdmitCatchUp(bytes);
-  if (!fits && !MayUseReserve(raft, now)) return Pause(now);
+  const Admission admission = shard_ == kMapShard ? Admission::kGranted : AskAccount(raft, message, now);
+  if (admission == Admission::kNoSpace) return Pause(now);
+  // Waiting for a measurement does not count as a pause, because a long pause starts a snapshot transfer, and the shard
+  // might then wait for the whole snapshot.
   paused_since_.reset();
-  // If the account refuses here, it only waits for its next measurements. That does not count as a pause, because a
-  // long pause starts a snapshot transfer, and the shard would then wait for the whole snapshot.
-  return fits || host_.disk.space->AdmitCatchUpWithinReserve(bytes);
+  return admission == Admission::kGranted;
+}
+
+Admission CatchUpGate::AskAccount(const raft::Raft& raft, const raft::Message& append, Instant now) const {
+  const auto granted_or_retry = [](bool fits) { return fits ? Admission::kGranted : Admission::kRetry; };
+  SpaceAccount& account = *host_.disk.space;
+  uint64_t bytes = 0;
+  for (const raft::EntryPtr& entry : append.entries) bytes += entry->bytes();
+  // New entries may be needed for the quorum, and the leader has checked that a quorum has the space for them.
+  if (append.entries.front()->index > append.commit) return granted_or_retry(account.AdmitNewEntries(bytes));
+  if (account.AdmitCatchUp(bytes)) return Admission::kGranted;
+  // The later entries are assumed to be like these. If they are larger, their own appends will show that.
+  const uint64_t missing_entries = std::max<uint64_t>(append.commit - append.index, append.entries.size());
+  const bool lacks_little = account.ShouldCatchUpByLog(shard_, bytes * missing_entries / append.entries.size());
+  if (!lacks_little && !MayUseReserve(raft, now)) return Admission::kNoSpace;
+  return granted_or_retry(account.AdmitCatchUp(bytes, SpaceLimit::kUsableReserve));
 }
 
 // If the others reject writes too, then the shard needs this replica for the deletes that free their space.

@@ -1,5 +1,5 @@
-// Keeps a follower that is behind from filling its disk. It has its node's SpaceAccount admit the entries that a quorum
-// has already committed, and drops the others, which Raft takes for a loss.
+// Keeps a follower from filling its disk. It has its node's SpaceAccount admit each append, and drops the others, which
+// Raft takes for a loss. The map group is exempt: it is small, and a full cluster needs it to add nodes.
 //
 // A pause lets compaction free the rows that the entries have overwritten. If that is not enough, the log is no way
 // forward: the deletes that would free space are behind the writes that do not fit. The follower then takes a snapshot
@@ -42,6 +42,7 @@ class CatchUpGate {
   void OnInstalled();
 
  private:
+  Admission AskAccount(const raft::Raft& raft, const raft::Message& append, Instant now) const;
   bool MayUseReserve(const raft::Raft& raft, Instant now) const;
   // Returns false, as Admits does for the message that it drops.
   bool Pause(Instant now);

@@ -23,12 +23,6 @@ void WriteLogThen(const Disk& disk, LogWrite write, Context& context, Then then)
   });
 }
 
-// If this fails or is interrupted, the next start removes what is left.
-template <typename Context>
-void DropState(const Disk& disk, StateId state, Context& context) {
-  context.RunBlocking([&states = disk.states, state] { return states.Drop(state); }, [](const absl::Status&) {});
-}
-
 }  // namespace troupe::replica
 
 #endif  // TROUPE_KVSTORE_REPLICA_DISK_TASKS_H_

@@ -1,6 +1,7 @@
 #include "kvstore/replica/policies.h"
 
 #include <algorithm>
+#include <string>
 #include <tuple>
 
 #include "absl/strings/str_cat.h"
@@ -138,11 +139,13 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
         absl::StrCat(space.with_lost_files, " of ", space.voters, " replicas of ", ShardName(shard),
                      " have lost data files, so it takes no writes (see troupe status); nothing was done"));
   }
-  if (able >= raft::Majority(space.voters)) return absl::OkStatus();
+  const size_t behind = needs_space ? space.behind : 0;
+  if (able - behind >= raft::Majority(space.voters)) return absl::OkStatus();
+  const std::string others = able >= raft::Majority(space.voters) ? ", while others are down or behind" : "";
   const bool deletes_work = space.with_reserve >= raft::Majority(space.voters);
   absl::Status full = absl::ResourceExhaustedError(
       absl::StrCat("the disks under ", ShardName(shard), " are full, and ", space.voters - able, " of ", space.voters,
-                   " replicas have reached their --disk-reserve (see troupe status); ",
+                   " replicas have reached their --disk-reserve", others, " (see troupe status); ",
                    deletes_work ? "reads and deletes still work" : "only reads still work", "; nothing was done"));
   if (request.adds_data.has_value()) full.SetPayload(kDiskFullPayload, absl::Cord());
   return full;

@@ -17,7 +17,7 @@ struct MemberStatus {
   raft::ReplicaId id;
   bool voter = true;  // otherwise a learner
   bool responsive = true;
-  bool caught_up = true;  // it is responsive, and lacks only a few entries or very recent ones
+  bool caught_up = true;  // it is in sync (leadership/peer_tracker.h)
   bool fit = true;        // its node should lead shards (Beats::DiskNews::fit)
   bool lags = false;      // it lacks more than a few entries, however recent
   bool needs_snapshot = false;
@@ -73,6 +73,9 @@ struct VoterSpace {
   size_t with_reserve = 0;  // above it or within it
   size_t with_lost_files = 0;
   bool leader_lost_files = false;
+  // Those of `with_space` that are down or behind while another is full. A write would commit with the full one
+  // instead.
+  size_t behind = 0;
 };
 // Rejects a write that a quorum has no space for. Deletes may use the reserve, and so may the cluster map, or a full
 // cluster could not be expanded.

@@ -37,12 +37,8 @@ void Replica::Started(Context& context) {
       if (absl::IsAborted(restored.status())) return context.Fail(restored.status());  // the node stays up for a backup
       // Without its log, the replica does not know its votes and acknowledgements.
       if (!restored.ok()) return host_.disk.exit(LogDamaged(restored.status()));
-      if (restored->copy.state.value() == *host_.condemned) {
+      if (restored->copy.state.value() == *host_.condemned)
         restored->damage = absl::DataLossError("its data is damaged");
-      } else if (const uint64_t replaced = host_.condemned->exchange(0); replaced != 0) {
-        // An earlier incarnation has installed a snapshot, but ended before it dropped the previous state.
-        replica::DropState(host_.disk, StateId(replaced), context);
-      }
       Open(*std::move(restored), context);
     });
   });
@@ -50,6 +46,7 @@ void Replica::Started(Context& context) {
 
 void Replica::Open(RestoredCopy restored, Context& context) {
   Parts& p = *parts_;
+  p.state_hold = host_.disk.holds->Hold(restored.copy.state);
   if (restored.damage.ok())
     restored.damage = p.state.Open(restored.copy.state, restored.applied, restored.answers, restored.txn_rows);
   if (!restored.damage.ok()) {
@@ -140,6 +137,8 @@ void Replica::Handle(RaftTick, Context& context) {
   if (p.leads()) p.parked.Tick(now);
   for (const auto& [serial, holder] : p.reader.locked().OverdueHolders(now)) p.parked.AskToYield(*holder);
   if (p.proposals.DelaysRenewals(now)) p.notifier.OnRenewalsDelayed(now);
+  // The disks may have become full since these writes arrived.
+  if (p.leads() && p.proposals.has_waiting()) p.proposals.RejectWithoutSpace(p.peers.Space(*p.raft, now));
   p.proposals.RejectNearDeadline(now);
   p.reads.RejectNearDeadline(now);
   if (p.splitter.has_split()) return Advance(context);
@@ -213,7 +212,9 @@ void Replica::DropOutdatedState(Context& context) {
   p.state.Pause();
   *host_.condemned = p.state.id().value();  // if this actor restarts, it may still find the state intact
   host_.healed(shard_, "drops its outdated data to make space, and waits for a Raft snapshot");
-  replica::DropState(host_.disk, p.state.id(), context);
+  // The log still names the state, so the sweeper would not drop it. If this fails, it does so after the install.
+  context.RunBlocking([&states = host_.disk.states, state = p.state.id()] { return states.Drop(state); },
+                      [](const absl::Status&) {});
 }
 
 void Replica::Handle(StatesFlushed message, Context& context) {

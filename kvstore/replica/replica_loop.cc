@@ -116,6 +116,12 @@ void Replica::DriveRaft(Context& context) {
 }
 
 void Replica::Persist(raft::Ready& ready, Context& context) {
+  // CatchUpGate has charged a follower's entries.
+  if (parts_->raft->role() == raft::Role::kLeader && parts_->space != nullptr) {
+    uint64_t bytes = 0;
+    for (const raft::EntryPtr& entry : ready.append) bytes += entry->bytes();
+    parts_->space->ChargeProposals(bytes);
+  }
   LogWrite write{.shard = shard_, .append = std::move(ready.append), .sync = ready.must_sync};
   if (ready.must_sync) write.hard_state = ready.hard_state;
   auto acknowledge = [this, context, ack = ready.ack, send = std::move(ready.send_after)]() mutable {
@@ -133,13 +139,10 @@ void Replica::Install(raft::Ready& ready, Context& context) {
   p.expiry.Reset(install.snapshot.next_expiry);
   p.proposals.AbandonProposed();  // the snapshot may or may not contain them
   p.truncator.Reset();
-  // The log write below must be queued in this turn. Otherwise a restart would take the intact state for damaged.
-  *host_.condemned = p.state.id().value();
   auto finish = [this, &p, context, snapshot = std::move(install.snapshot), ack = ready.ack,
                  send = std::move(ready.send_after)]() mutable {
-    const StateId old = p.state.FinishInstall(snapshot);
-    replica::DropState(host_.disk, old, context);
-    *host_.condemned = 0;
+    p.state.FinishInstall(snapshot);
+    p.state_hold = host_.disk.holds->Hold(p.state.id());
     if (p.gate.state_dropped()) p.state.Resume();
     p.gate.OnInstalled();
     p.checksums.SkipTo(p.state.applied_index());

@@ -34,7 +34,8 @@ namespace troupe {
 
 struct Replica::Parts {
   Parts(ShardId shard, SlotRange slots, const ReplicaHost& host)
-      : proposals(shard, host.tracer, host.scale, shard == kMapShard ? nullptr : &host.map->cluster_version),
+      : space(shard == kMapShard ? nullptr : host.disk.space.get()),
+        proposals(shard, host.tracer, host.scale, shard == kMapShard ? nullptr : &host.map->cluster_version),
         reads(shard, host.scale),
         state(shard, slots, host),
         parked(shard, host, state, proposals),
@@ -66,7 +67,9 @@ struct Replica::Parts {
     if (raft.has_value()) quiescence.Wake(*raft);
   }
   void ProposeWrites(const ShardClock& clock, Instant now) {
-    pacer.Spend(proposals.Propose(*raft, clock, now, state.backlogged(), pacer.allowance()));
+    const uint64_t disk_allowance =
+        space != nullptr && proposals.has_waiting() ? space->AllowanceForProposals() : UINT64_MAX;
+    pacer.Spend(proposals.Propose(*raft, clock, now, state.backlogged(), pacer.allowance(), disk_allowance));
     if (proposals.paced()) pacer.OnWritesHeld();
   }
   bool IsFresh(const Freshness& wanted, Instant now) const {
@@ -87,6 +90,8 @@ struct Replica::Parts {
         << "nothing waits in a sealed shard";
   }
 
+  SpaceAccount* const space;       // null for the map group, whose entries are not charged
+  StateHold state_hold;            // the log stops naming a state before an install has ended its use
   std::optional<raft::Raft> raft;  // none while the replica is loaded or repaired
   replica::ProposalQueue proposals;
   replica::ReadQueue reads;

@@ -8,7 +8,6 @@
 
 #include "absl/status/statusor.h"
 #include "kvstore/raft/raft.h"
-#include "kvstore/replica/disk_tasks.h"
 #include "kvstore/replica/host/replica_host.h"
 
 namespace troupe::replica {
@@ -25,16 +24,16 @@ class SnapshotReceiver {
     if (offer.snapshot.at.index <= raft.commit()) return raft.Step(offer);  // the leader's view is out of date
     if (MayPrecedeAcknowledgement(offer, raft)) return;
     offer_ = std::move(offer);
-    if (fetched_.has_value()) return Deliver(raft, context);
+    if (fetched_.has_value()) return Deliver(raft);
     if (fetching_) return;
     fetching_ = true;
     const FetchState fetch{
         .shard = shard_, .from = NodeOf(offer_.from), .slots = slots_, .needed_for_quorum = needed_for_quorum};
-    context.Then(host_.fetch(fetch), [this, &raft, context, done](absl::StatusOr<FetchedState> fetched) mutable {
+    context.Then(host_.fetch(fetch), [this, &raft, done](absl::StatusOr<FetchedState> fetched) mutable {
       fetching_ = false;
       if (!fetched.ok()) return done(fetched.status());  // the leader repeats its offer
       fetched_ = *std::move(fetched);
-      Deliver(raft, context);
+      Deliver(raft);
       done(absl::OkStatus());
     });
   }
@@ -51,11 +50,10 @@ class SnapshotReceiver {
   bool TakeDiscarded() { return std::exchange(discarded_, false); }
 
  private:
-  template <typename Context>
-  void Deliver(raft::Raft& raft, Context& context) {
+  void Deliver(raft::Raft& raft) {
     if (StepOffer(raft)) return;
     discarded_ = true;
-    DropState(host_.disk, std::exchange(fetched_, std::nullopt)->state, context);
+    fetched_.reset();
   }
   bool MayPrecedeAcknowledgement(const raft::Message& offer, const raft::Raft& raft);
   // Returns whether the snapshot is still needed.

@@ -73,7 +73,6 @@ LogWrite StateRepair::RepairedLog() const {
 
 RestoredCopy StateRepair::Finish() {
   busy_ = false;
-  *host_.condemned = 0;
   host_.healed(shard_, "is repaired");
   return *std::exchange(damaged_, std::nullopt);
 }

@@ -52,14 +52,10 @@ class StateRepair {
  private:
   template <typename Context, typename Done>
   void Replace(FetchedState snapshot, Context& context, Done done) {
-    const StateId old_state = damaged_->copy.state;
-    const StateId new_state = snapshot.state;
-    if (!AdoptSnapshot(*damaged_, std::move(snapshot))) return DropState(host_.disk, new_state, context);
+    const StateHold hold = snapshot.hold;  // until the write that names the state is queued
+    if (!AdoptSnapshot(*damaged_, std::move(snapshot))) return;
     busy_ = true;
-    WriteLogThen(host_.disk, RepairedLog(), context, [this, context, done, old_state]() mutable {
-      DropState(host_.disk, old_state, context);
-      done(Finish());
-    });
+    WriteLogThen(host_.disk, RepairedLog(), context, [this, done]() mutable { done(Finish()); });
   }
   absl::StatusOr<uint32_t> NextSource(const std::vector<raft::ReplicaId>& target);
   LogWrite RepairedLog() const;

@@ -31,14 +31,14 @@ class LoneStoreFixture : public ::testing::Test {
   void StartStore(std::shared_ptr<ShardListener> listener = nullptr) {
     const StoreSurroundings around{.cluster = cluster_,
                                    .routes = routes_,
-                                   .transport = transport_,
+                                   .transport = meter_,
                                    .links = std::make_shared<RaftLinks>(cluster_, transport_, clock_),
                                    .terms = std::make_shared<TermExchange>(cluster_, transport_, Random(1)),
                                    .beats = std::make_shared<Beats>(clock_),
                                    .clock = clock_,
                                    .disk = disk_.disk(),
                                    .seed = 1,
-                                   .look_at_disk = [this] { return disk_room_; },
+                                   .look_at_disk = [this](Measurement) { return disk_room_; },
                                    .listener = std::move(listener)};
     store_ = system_->Spawn<Store>(SpawnOptions{}, around);
   }
@@ -57,6 +57,7 @@ class LoneStoreFixture : public ::testing::Test {
   DeterministicExecutor executor_{simulator_, 1};
   MemoryNodeDisk disk_{MemoryDisk(), executor_, Random(1), [](const absl::Status& why) { ADD_FAILURE() << why; }};
   NoPeers transport_;
+  LaneMeter meter_{transport_};
   std::unique_ptr<ActorSystem> system_ = std::make_unique<ActorSystem>(executor_);
   NoMemory memory_;
   Cluster cluster_{LoneNode(), *system_, transport_, memory_};

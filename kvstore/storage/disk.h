@@ -7,7 +7,9 @@
 
 #include "kvstore/storage/log_store.h"
 #include "kvstore/storage/log_writer.h"
+#include "kvstore/storage/read_watchdog.h"
 #include "kvstore/storage/space_account.h"
+#include "kvstore/storage/state_holds.h"
 #include "kvstore/storage/state_store.h"
 
 namespace troupe {
@@ -19,6 +21,8 @@ struct Disk {
   StateStore& states;
   const LogWriter::Exit& exit;  // ends the process when the disk cannot be trusted
   std::shared_ptr<SpaceAccount> space = std::make_shared<SpaceAccount>();
+  std::shared_ptr<StateHolds> holds = std::make_shared<StateHolds>();
+  std::shared_ptr<ReadWatchdog> reads = std::make_shared<ReadWatchdog>();
 };
 
 }  // namespace troupe

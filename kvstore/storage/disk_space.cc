@@ -27,6 +27,7 @@ VolumeSpace AssessVolumes(std::vector<Volume>& volumes, const DiskReserve& reser
     rooms[i] = RoomOf(use, reserve, rooms[i]);
     space.room = std::max(space.room, rooms[i]);
     space.usable_reserve = std::min(space.usable_reserve, UsableReserve(use, reserve));
+    space.least_spare_bytes = std::min(space.least_spare_bytes, SpareBytes(use, reserve));
     if (rooms[i] != DiskRoom::kEnough) {
       space.filled_by_others &= HoldsLittleData(use);
       const uint64_t to_free = BytesToResume(reserved) + use.pending - use.free;

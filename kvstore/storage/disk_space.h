@@ -15,6 +15,9 @@ enum class DiskRoom : uint8_t {
   kLost,  // what is written would be missing at the next start.
 };
 
+// A node measures its disk once a second, and in between whenever its recent writes may have used much of the space.
+enum class Measurement : uint8_t { kRoutine, kEarly };
+
 // What a node leaves free, for removals and for RocksDB, which needs room to make room.
 struct DiskReserve {
   uint64_t bytes = 256 << 20;
@@ -54,8 +57,9 @@ struct VolumeSpace {
   // These two are of the volume of the states.
   uint64_t reserve_bytes = 0;
   uint64_t stored_bytes = 0;
-  uint64_t usable_reserve = 0;    // the least UsableReserve of any volume
-  bool filled_by_others = false;  // whether each volume that is full HoldsLittleData
+  uint64_t usable_reserve = 0;              // the least UsableReserve of any volume
+  uint64_t least_spare_bytes = UINT64_MAX;  // the least SpareBytes of any volume
+  bool filled_by_others = false;            // whether each volume that is full HoldsLittleData
 };
 
 // What the background work in a node's SpaceAccount asks of compactions.

@@ -16,6 +16,11 @@ size_t BytesOf(const LogWrite& write) {
   return bytes;
 }
 
+// A probe takes state 0, which changes nothing.
+bool ChangesNames(const LogWrite& write) {
+  return write.begin.has_value() || write.erase || write.take_state.value_or(StateId()) != StateId();
+}
+
 }  // namespace
 
 LogWriter::LogWriter(LogStore& store, Executor& executor, RunOnDisk run, Exit exit)
@@ -57,6 +62,7 @@ void LogWriter::WriteTogether(std::vector<LogWrite> writes, Done done) {
 
 void LogWriter::Enqueue(LogWrite&& write, Done&& done, size_t bytes) {
   ++under_way_[write.shard];
+  naming_writes_begun_ += ChangesNames(write);
   queued_bytes_ += bytes;
   queue_.push_back({std::move(write), std::move(done), bytes});
 }
@@ -79,6 +85,11 @@ void LogWriter::TakeState(ShardId shard, absl::AnyInvocable<void(StateId)> done)
   const StateId state = NextStates(1);
   Write({.shard = shard, .take_state = state, .sync = true},
         [state, done = std::move(done)]() mutable { done(state); });
+}
+
+std::optional<uint64_t> LogWriter::SettledNames() {
+  MutexLock lock(mutex_);
+  return naming_writes_done_ == naming_writes_begun_ ? std::optional(naming_writes_done_) : std::nullopt;
 }
 
 void LogWriter::Probe() {
@@ -124,6 +135,7 @@ void LogWriter::RunRound() {
     MutexLock lock(mutex_);
     for (const Waiting& waiting : round) {
       queued_bytes_ -= waiting.bytes;
+      naming_writes_done_ += ChangesNames(waiting.write);
       const auto found = under_way_.find(waiting.write.shard);
       if (--found->second == 0) under_way_.erase(found);
     }

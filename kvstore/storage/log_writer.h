@@ -27,6 +27,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -68,6 +69,9 @@ class LogWriter {
 
   // Measures the disk with a synced write that changes nothing, unless other writes are under way.
   void Probe();
+
+  // Counts the writes that have changed which states the log store names. Empty while such a write is under way.
+  std::optional<uint64_t> SettledNames();
 
   const Exit& exit() const { return exit_; }
   // What waits for the disk or is being written.
@@ -119,6 +123,8 @@ class LogWriter {
   std::deque<Waiting> queue_ TROUPE_GUARDED_BY(mutex_);
   std::map<ShardId, size_t> under_way_ TROUPE_GUARDED_BY(mutex_);  // the number of writes, in the queue or the round
   bool busy_ TROUPE_GUARDED_BY(mutex_) = false;                    // whether a round is running or about to
+  uint64_t naming_writes_begun_ TROUPE_GUARDED_BY(mutex_) = 0;
+  uint64_t naming_writes_done_ TROUPE_GUARDED_BY(mutex_) = 0;
   StateId next_state_ TROUPE_GUARDED_BY(mutex_);
 };
 

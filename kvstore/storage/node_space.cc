@@ -14,6 +14,12 @@ StateSize MedianOf(std::vector<StateSize> sizes) {
   return sizes[sizes.size() / 2];
 }
 
+const SpaceClaim* FindClaim(const std::vector<SpaceClaim>& claims, SpaceUse use, ShardId shard) {
+  const auto found =
+      std::ranges::find_if(claims, [&](const SpaceClaim& claim) { return claim.use == use && claim.shard == shard; });
+  return found == claims.end() ? nullptr : &*found;
+}
+
 }  // namespace
 
 uint64_t PeakBytes(uint64_t state_bytes) { return state_bytes + std::min(state_bytes / 4, kMaxCompactionHeadroom); }
@@ -31,9 +37,13 @@ StateSize NodeSpace::SizeOf(ShardId shard) const {
 }
 
 const SpaceClaim* NodeSpace::WaitingTransferOf(ShardId shard) const {
-  const auto found = std::ranges::find_if(
-      waiting, [shard](const SpaceClaim& claim) { return claim.use == SpaceUse::kTransfer && claim.shard == shard; });
-  return found == waiting.end() ? nullptr : &*found;
+  return FindClaim(waiting, SpaceUse::kTransfer, shard);
+}
+
+const SpaceClaim* NodeSpace::WaitingSplitOf(ShardId shard) const { return FindClaim(waiting, SpaceUse::kSplit, shard); }
+
+bool NodeSpace::HasTransferOf(ShardId shard) const {
+  return FindClaim(running, SpaceUse::kTransfer, shard) != nullptr || WaitingTransferOf(shard) != nullptr;
 }
 
 std::map<ShardId, StateSize> TypicalSizes(const SpaceByNode& nodes) {

@@ -55,8 +55,11 @@ struct NodeSpace {
   uint64_t MissingFor(uint64_t bytes) const;
   // Zeros if the node has no data of the shard.
   StateSize SizeOf(ShardId shard) const;
-  // Null unless a snapshot transfer of the shard waits for space.
+  // Null unless a snapshot transfer, or a split, of the shard waits for space.
   const SpaceClaim* WaitingTransferOf(ShardId shard) const;
+  const SpaceClaim* WaitingSplitOf(ShardId shard) const;
+  // Whether a snapshot transfer of the shard runs or waits.
+  bool HasTransferOf(ShardId shard) const;
   bool operator==(const NodeSpace&) const = default;
 };
 

@@ -18,16 +18,26 @@ constexpr int kMeasurementsBetweenCompactions = 10;
 // Writes may be rejected meanwhile, so this waits only for the deletion of a dropped state's tables, not for
 // compaction.
 constexpr int kMeasurementsBetweenHistoryDrops = 3;
+// btrfs can take 30 s to show the space of a dropped state.
+constexpr int kMeasurementsOfPromise = 40;
+// Between measurements, a leader may charge half of the spare space, and a small part of the disk reserve so that it
+// reaches the reserve at all. A follower's limit is far higher, because it has several leaders. If it dropped their
+// appends, it would look emptier than it is.
+constexpr uint64_t kLeaderPartsOfReserve = 16;
+constexpr uint64_t kFollowerPartsOfReserve = 2;
 
 uint64_t MinusOrZero(uint64_t a, uint64_t b) { return a - std::min(a, b); }
+
+int64_t CapacityOf(const VolumeSpace& volumes) {
+  return std::max<int64_t>(volumes.spare_bytes + static_cast<int64_t>(volumes.stored_bytes), 0);
+}
 
 }  // namespace
 
 void SpaceAccount::SetVolumes(const VolumeSpace& volumes) {
   MutexLock lock(mutex_);
   volumes_ = volumes;
-  capacities_.push_back(volumes.spare_bytes + static_cast<int64_t>(volumes.stored_bytes));
-  if (capacities_.size() > kMeasurementsOfCapacity) capacities_.pop_front();
+  for (Running& work : running_) work.ran_out_of_space |= volumes.room != DiskRoom::kEnough;
 }
 
 void SpaceAccount::SetStates(std::map<ShardId, StateId> replicas, std::map<StateId, StateSize> sizes) {
@@ -35,7 +45,11 @@ void SpaceAccount::SetStates(std::map<ShardId, StateId> replicas, std::map<State
   replicas_ = std::move(replicas);
   sizes_ = std::move(sizes);
   ++now_;
+  if (volumes_.has_value()) capacities_.push_back(CapacityOf(*volumes_));
+  if (capacities_.size() > kMeasurementsOfCapacity) capacities_.pop_front();
   recent_.OnMeasurement();
+  new_entries_.OnMeasurement();
+  catch_up_.OnMeasurement();
   for (Running& work : running_) {
     work.recent.OnMeasurement();
     if (work.admitted_bytes == 0) continue;
@@ -45,7 +59,66 @@ void SpaceAccount::SetStates(std::map<ShardId, StateId> replicas, std::map<State
   const int64_t forgotten = now_ - kMeasurementsUntilForgotten;
   std::erase_if(waiting_, [forgotten](const auto& work) { return work.second.last_asked < forgotten; });
   std::erase_if(outdated_, [forgotten](const auto& state) { return state.second < forgotten; });
+  std::erase_if(outdated_replicas_, [forgotten](const auto& replica) {
+    return std::max(replica.second.log_asked, replica.second.drop_asked) < forgotten;
+  });
   if (now_ >= restore_until_) restore_bytes_ = 0;
+  std::erase_if(promises_, [now = now_](const auto& promise) { return promise.second.until <= now; });
+  if (failed_split_.has_value() && !replicas_.contains(failed_split_->shard)) failed_split_.reset();
+  // The abandoned copies are gone by now. If less is spare than before them, other writes have stopped the split, and
+  // it need not wait for all of that space to return.
+  if (failed_split_.has_value() && now_ == failed_split_->failed_at + kMeasurementsToReclaim) {
+    failed_split_->spare_bytes =
+        std::min(failed_split_->spare_bytes, std::optional(BytesUntil(SpaceLimit::kSpareSpace)));
+  }
+}
+
+uint64_t SpaceAccount::BudgetForNewEntries(bool for_leader) const {
+  if (!volumes_.has_value()) return UINT64_MAX;
+  const uint64_t measured =
+      std::min(static_cast<uint64_t>(std::max<int64_t>(volumes_->spare_bytes, 0)), volumes_->least_spare_bytes);
+  const uint64_t spare = MinusOrZero(measured, recent_.bytes() + catch_up_.bytes());
+  // A node at the end of its usable reserve must still take the deletes, for which the last quarter has space.
+  const uint64_t reserve = std::clamp(volumes_->usable_reserve, volumes_->reserve_bytes / 4, volumes_->reserve_bytes);
+  const uint64_t budget =
+      for_leader ? spare / 2 + reserve / kLeaderPartsOfReserve : spare + reserve / kFollowerPartsOfReserve;
+  return std::max(budget, kDiskBytesPerEntryByte);
+}
+
+void SpaceAccount::ChargeProposals(uint64_t entry_bytes) {
+  MutexLock lock(mutex_);
+  new_entries_.since_measurement += kDiskBytesPerEntryByte * entry_bytes;
+}
+
+uint64_t SpaceAccount::AllowanceForProposals() const {
+  MutexLock lock(mutex_);
+  return MinusOrZero(BudgetForNewEntries(/*for_leader=*/true), new_entries_.bytes()) / kDiskBytesPerEntryByte;
+}
+
+bool SpaceAccount::AdmitNewEntries(uint64_t entry_bytes) {
+  MutexLock lock(mutex_);
+  // The last append may exceed the budget, or one that is larger than the whole budget would never pass.
+  if (new_entries_.bytes() >= BudgetForNewEntries(/*for_leader=*/false)) return false;
+  new_entries_.since_measurement += kDiskBytesPerEntryByte * entry_bytes;
+  return true;
+}
+
+bool SpaceAccount::WantsEarlyMeasurement() const {
+  MutexLock lock(mutex_);
+  // Charges last for two measurements, so these begin before any write has to wait.
+  return new_entries_.bytes() + catch_up_.bytes() > BudgetForNewEntries(/*for_leader=*/true) / 4;
+}
+
+void SpaceAccount::OnEarlyMeasurement() {
+  MutexLock lock(mutex_);
+  new_entries_.OnMeasurement();
+  catch_up_.OnMeasurement();
+}
+
+void SpaceAccount::KeepCharged(uint64_t queued_entry_bytes) {
+  MutexLock lock(mutex_);
+  new_entries_.before_measurement =
+      std::max(new_entries_.before_measurement, kDiskBytesPerEntryByte * queued_entry_bytes);
 }
 
 std::vector<StateId> SpaceAccount::TrackedStates() const {
@@ -81,9 +154,29 @@ uint64_t SpaceAccount::MissingFor(uint64_t bytes) const {
   return NodeSpace{.spare_bytes = volumes_->spare_bytes, .reserved_bytes = ReservedBytes()}.MissingFor(bytes);
 }
 
-bool SpaceAccount::FitsOrWait(const SpaceClaim& claim, uint64_t written) {
+SpaceClaim SpaceAccount::WithLearnedNeed(SpaceClaim claim) const {
+  if (claim.use != SpaceUse::kSplit || !failed_split_.has_value() || failed_split_->shard != claim.shard) return claim;
+  if (now_ >= failed_split_->failed_at + int64_t{failed_split_->failures} * kMeasurementsBetweenSplits) return claim;
+  // With less than its claim, the ordinary check holds the split back.
+  const int64_t spare = failed_split_->spare_bytes.value_or(-1);
+  if (std::cmp_less(spare, failed_split_->claimed_bytes)) return claim;
+  // The margin keeps small changes of the free space from starting the split again.
+  const uint64_t margin = failed_split_->claimed_bytes / 4;
+  claim.bytes = std::max(claim.bytes, static_cast<uint64_t>(spare) + margin);
+  return claim;
+}
+
+uint64_t SpaceAccount::PromisedBytes() const {
+  uint64_t bytes = 0;
+  for (const auto& [shard, promise] : promises_) bytes += promise.bytes;
+  return bytes;
+}
+
+bool SpaceAccount::FitsOrWait(SpaceClaim claim, uint64_t written) {
+  claim = WithLearnedNeed(claim);
   const std::pair key(claim.use, claim.shard);
-  if (MissingFor(MinusOrZero(claim.bytes, written)) == 0) {
+  const bool is_promised = claim.use == SpaceUse::kTransfer && promises_.contains(claim.shard);
+  if (MissingFor(MinusOrZero(claim.bytes, written) + (is_promised ? 0 : PromisedBytes())) == 0) {
     waiting_.erase(key);
     return true;
   }
@@ -94,34 +187,26 @@ bool SpaceAccount::FitsOrWait(const SpaceClaim& claim, uint64_t written) {
   return false;
 }
 
-std::unique_ptr<SpaceReservation> SpaceAccount::Reserve(SpaceClaim claim, std::optional<StateId> begun) {
+std::unique_ptr<SpaceReservation> SpaceAccount::Reserve(SpaceClaim claim, SpaceLimit limit,
+                                                        std::optional<StateId> begun) {
   MutexLock lock(mutex_);
-  if (!FitsOrWait(claim, begun.has_value() ? BytesOf(*begun) : 0)) return nullptr;
-  Running work{.claim = claim};
+  const bool fits = limit == SpaceLimit::kSpareSpace
+                        ? FitsOrWait(claim, begun.has_value() ? BytesOf(*begun) : 0)
+                        : std::cmp_greater_equal(BytesUntil(limit), claim.bytes + ReservedBytes());
+  if (!fits) return nullptr;
+  Running work{.claim = claim, .limit = limit, .spare_at_start = BytesUntil(SpaceLimit::kSpareSpace)};
   if (begun.has_value()) work.states.push_back(*begun);
-  return Begin(std::move(work));
+  work.replaces_dropped_state = claim.use == SpaceUse::kTransfer && promises_.erase(claim.shard) > 0;
+  // The failure stays on record only to lengthen the next wait.
+  if (claim.use == SpaceUse::kSplit && failed_split_.has_value()) failed_split_->spare_bytes.reset();
+  waiting_.erase({claim.use, claim.shard});
+  const auto running = running_.insert(running_.end(), std::move(work));
+  return std::unique_ptr<SpaceReservation>(new SpaceReservation(shared_from_this(), running));
 }
 
-std::unique_ptr<SpaceReservation> SpaceAccount::ReserveWithinReserve(SpaceClaim claim) {
-  MutexLock lock(mutex_);
-  if (std::cmp_less(BytesUntil(Limit::kUsableReserve), claim.bytes + ReservedBytes())) return nullptr;
-  return Begin({.claim = claim, .limit = Limit::kUsableReserve});
-}
-
-std::unique_ptr<SpaceReservation> SpaceAccount::ReserveRegardless(SpaceClaim claim) {
-  MutexLock lock(mutex_);
-  return Begin({.claim = claim, .limit = Limit::kNone});
-}
-
-std::unique_ptr<SpaceReservation> SpaceAccount::Begin(Running work) {
-  waiting_.erase({work.claim.use, work.claim.shard});
-  const auto begun = running_.insert(running_.end(), std::move(work));
-  return std::unique_ptr<SpaceReservation>(new SpaceReservation(shared_from_this(), begun));
-}
-
-int64_t SpaceAccount::BytesUntil(Limit limit) const {
-  if (!volumes_.has_value() || limit == Limit::kNone) return INT64_MAX;
-  if (limit == Limit::kSpareSpace) return volumes_->spare_bytes;
+int64_t SpaceAccount::BytesUntil(SpaceLimit limit) const {
+  if (!volumes_.has_value() || limit == SpaceLimit::kNone) return INT64_MAX;
+  if (limit == SpaceLimit::kSpareSpace) return volumes_->spare_bytes;
   return std::max<int64_t>(volumes_->spare_bytes, 0) +
          static_cast<int64_t>(std::min(volumes_->usable_reserve, volumes_->reserve_bytes));
 }
@@ -135,7 +220,9 @@ uint64_t SpaceAccount::ReserveForRestore(uint64_t bytes) {
   MutexLock lock(mutex_);
   restore_bytes_ = 0;
   if (bytes == 0) return 0;
-  if (!FitsOrWait({.use = SpaceUse::kRestore, .bytes = bytes}, /*written=*/0)) return MissingFor(bytes);
+  if (!FitsOrWait({.use = SpaceUse::kRestore, .bytes = bytes}, /*written=*/0)) {
+    return MissingFor(bytes + PromisedBytes());
+  }
   restore_bytes_ = bytes;
   restore_until_ = now_ + kMeasurementsPerRestoreClaim;
   return 0;
@@ -159,7 +246,9 @@ Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
   const uint64_t of_others = unwritten > work.recent.bytes() ? 0 : ReservedBytes() - unwritten;
   const int64_t left = BytesUntil(work.limit);
   if (std::cmp_less(left, cost + of_others + recent_.bytes())) {
-    return recent_.bytes() > 0 && left > 0 ? Admission::kRetry : Admission::kNoSpace;
+    if (recent_.bytes() > 0 && left > 0) return Admission::kRetry;
+    work.ran_out_of_space = true;
+    return Admission::kNoSpace;
   }
   work.has_written = true;
   work.admitted_bytes += bytes;
@@ -168,31 +257,43 @@ Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
   return Admission::kGranted;
 }
 
-// Reservations are ignored here, because a replica that is behind puts its shard at risk.
-bool SpaceAccount::AdmitCatchUp(uint64_t entry_bytes) {
-  MutexLock lock(mutex_);
-  const uint64_t cost = kDiskBytesPerEntryByte * entry_bytes;
-  const bool fits = std::cmp_greater_equal(BytesUntil(Limit::kSpareSpace), cost + recent_.bytes());
-  if (fits) recent_.since_measurement += cost;
-  // The entries have probably overwritten rows, whose space a compaction can free.
-  if (std::exchange(catching_up_, fits) && !fits) wants_compaction_ = true;
-  return fits;
+void SpaceAccount::NoteFailedSplit(const Running& split) {
+  const bool again = failed_split_.has_value() && failed_split_->shard == split.claim.shard;
+  failed_split_ = FailedSplit{.shard = split.claim.shard,
+                              .claimed_bytes = split.claim.bytes,
+                              .spare_bytes = split.spare_at_start,
+                              .failed_at = now_,
+                              .failures = again ? failed_split_->failures + 1 : 1};
 }
 
-bool SpaceAccount::AdmitCatchUpWithinReserve(uint64_t entry_bytes) {
+bool SpaceAccount::AdmitCatchUp(uint64_t entry_bytes, SpaceLimit limit) {
   MutexLock lock(mutex_);
   const uint64_t cost = kDiskBytesPerEntryByte * entry_bytes;
-  // The cost is an upper bound, and the shard waits. So a single append may exceed what is left, once the earlier
-  // writes have been measured. The last quarter of a reserve of the default size has space for that append.
-  if (recent_.bytes() > 0 && std::cmp_less(BytesUntil(Limit::kUsableReserve), cost + recent_.bytes())) return false;
-  recent_.since_measurement += cost;
-  return true;
+  // New entries do not count, or a steady load on other shards could keep this one waiting for ever.
+  const uint64_t unmeasured = recent_.bytes() + catch_up_.bytes();
+  bool fits = false;
+  if (limit == SpaceLimit::kSpareSpace) {
+    // A replica that is behind puts its shard at risk, so it ignores reservations, except that of a replica without
+    // data.
+    uint64_t kept = PromisedBytes();
+    for (const Running& work : running_) kept += work.replaces_dropped_state ? UnwrittenBytes(work) : 0;
+    fits = std::cmp_greater_equal(BytesUntil(limit), cost + unmeasured + kept);
+    // The entries have probably overwritten rows, whose space a compaction can free.
+    if (std::exchange(catching_up_, fits) && !fits) wants_compaction_ = true;
+  } else {
+    // The cost is an upper bound, and the shard may be waiting. So a single append may exceed what is left, once the
+    // earlier writes have been measured. The last quarter of a reserve of the default size has space for that append.
+    fits = unmeasured == 0 || std::cmp_greater_equal(BytesUntil(limit), cost + unmeasured);
+  }
+  if (fits) catch_up_.since_measurement += cost;
+  return fits;
 }
 
 void SpaceAccount::End(std::list<Running>::iterator work) {
   MutexLock lock(mutex_);
   // Work that has finished drops the state that it replaces, and work that has failed drops its own.
   if (work->has_written && work->claim.shard != kMapShard) reclaiming_until_ = now_ + kMeasurementsToReclaim;
+  if (work->ran_out_of_space && work->claim.use == SpaceUse::kSplit) NoteFailedSplit(*work);
   running_.erase(work);
 }
 
@@ -239,14 +340,52 @@ bool SpaceAccount::FillsDisk(uint64_t history) const {
   return std::cmp_less_equal(-volumes_->spare_bytes, history + MarginToResume(volumes_->reserve_bytes));
 }
 
+CatchUpPlan SpaceAccount::Plan() const {
+  if (!volumes_.has_value()) return {};
+  const int64_t forgotten = now_ - kMeasurementsUntilForgotten;
+  std::map<ShardId, OutdatedReplica> replicas;
+  for (const auto& [shard, outdated] : outdated_replicas_) {
+    OutdatedReplica& replica = replicas[shard];
+    if (outdated.log_asked >= forgotten) replica.log_bytes = outdated.log_bytes;
+    if (outdated.drop_asked >= forgotten) replica.droppable_bytes = BytesOf(outdated.state);
+    const auto transfer = waiting_.find({SpaceUse::kTransfer, shard});
+    if (transfer != waiting_.end()) replica.snapshot_bytes = transfer->second.claim.bytes;
+  }
+  const int64_t unreserved = volumes_->spare_bytes - static_cast<int64_t>(ReservedBytes() + PromisedBytes());
+  return PlanCatchUp(replicas, unreserved, std::min(volumes_->usable_reserve, volumes_->reserve_bytes));
+}
+
+bool SpaceAccount::ShouldCatchUpByLog(ShardId shard, uint64_t missing_entry_bytes) {
+  MutexLock lock(mutex_);
+  Outdated& replica = outdated_replicas_[shard];
+  replica.log_bytes = kDiskBytesPerEntryByte * missing_entry_bytes;
+  replica.log_asked = now_;
+  return Plan().by_log.contains(shard);
+}
+
 bool SpaceAccount::ShouldDrop(ShardId shard, StateId outdated) {
   MutexLock lock(mutex_);
   const auto transfer = waiting_.find({SpaceUse::kTransfer, shard});
   if (transfer == waiting_.end() || BytesOf(outdated) == 0) return false;
-  outdated_[outdated] = now_;
-  // Outdated data is still better than none after a disaster, so it stays unless dropping it helps.
-  if (!IsStuck(transfer->second) || MissingFor(transfer->second.claim.bytes) > OutdatedBytes()) return false;
+  Outdated& replica = outdated_replicas_[shard];
+  replica.state = outdated;
+  replica.drop_asked = outdated_[outdated] = now_;
+  // Outdated data is still better than none after a disaster, so it stays while other space may come.
+  if (!IsStuck(transfer->second) || Plan().drop != shard) return false;
   outdated_.erase(outdated);
+  outdated_replicas_.erase(shard);
+  promises_[shard] = {.bytes = transfer->second.claim.bytes, .until = now_ + kMeasurementsOfPromise};
+  reclaiming_until_ = now_ + kMeasurementsToReclaim;
+  return true;
+}
+
+bool SpaceAccount::ShouldDropParent(ShardId heir, StateId parent) {
+  MutexLock lock(mutex_);
+  const auto transfer = waiting_.find({SpaceUse::kTransfer, heir});
+  if (transfer == waiting_.end() || BytesOf(parent) == 0) return false;
+  outdated_[parent] = now_;
+  if (!IsStuck(transfer->second) || MissingFor(transfer->second.claim.bytes) > OutdatedBytes()) return false;
+  outdated_.erase(parent);
   reclaiming_until_ = now_ + kMeasurementsToReclaim;
   return true;
 }
@@ -294,7 +433,7 @@ NodeSpace SpaceAccount::Report() const {
   NodeSpace report{.reserved_bytes = ReservedBytes()};
   if (volumes_.has_value()) {
     report.spare_bytes = volumes_->spare_bytes;
-    report.capacity_bytes = std::max<int64_t>(std::ranges::max(capacities_), 0);
+    report.capacity_bytes = capacities_.empty() ? CapacityOf(*volumes_) : std::ranges::max(capacities_);
   }
   uint64_t history_bytes = 0;
   std::multimap<uint64_t, ShardId, std::greater<>> by_history;
@@ -312,6 +451,12 @@ NodeSpace SpaceAccount::Report() const {
   for (const Running& work : running_) report.running.push_back(work.claim);
   for (const auto& [key, work] : waiting_) {
     if (IsStuck(work)) report.waiting.emplace_back(work.claim).missing_bytes = MissingFor(work.claim.bytes);
+  }
+  // The planner must hear of this at once, or it would order the split again as soon as it has withdrawn it.
+  if (failed_split_.has_value() && report.WaitingSplitOf(failed_split_->shard) == nullptr) {
+    SpaceClaim claim = WithLearnedNeed({.use = SpaceUse::kSplit, .shard = failed_split_->shard});
+    claim.missing_bytes = MissingFor(claim.bytes);
+    if (claim.bytes > 0 && claim.missing_bytes > 0) report.waiting.push_back(claim);
   }
   return report;
 }

@@ -110,13 +110,14 @@ TEST_F(SpaceAccountTest, ANeededFollowerCannotOverrunTheReserveBetweenTwoMeasure
   };
   measure(120);
   EXPECT_FALSE(account_->AdmitCatchUp(10));
-  EXPECT_TRUE(account_->AdmitCatchUpWithinReserve(10));
-  EXPECT_TRUE(account_->AdmitCatchUpWithinReserve(10));
-  EXPECT_FALSE(account_->AdmitCatchUpWithinReserve(10));
+  EXPECT_TRUE(account_->AdmitCatchUp(10, SpaceLimit::kUsableReserve));
+  EXPECT_TRUE(account_->AdmitCatchUp(10, SpaceLimit::kUsableReserve));
+  EXPECT_FALSE(account_->AdmitCatchUp(10, SpaceLimit::kUsableReserve));
   measure(40);
   measure(40);
-  EXPECT_TRUE(account_->AdmitCatchUpWithinReserve(10)) << "the shard goes on, one append at a time";
-  EXPECT_FALSE(account_->AdmitCatchUpWithinReserve(1));
+  account_->ChargeProposals(1);
+  EXPECT_TRUE(account_->AdmitCatchUp(10, SpaceLimit::kUsableReserve)) << "the shard goes on, one append at a time";
+  EXPECT_FALSE(account_->AdmitCatchUp(1, SpaceLimit::kUsableReserve));
 }
 
 TEST_F(SpaceAccountTest, WorkIsReportedWhileItKeepsAskingInVain) {
@@ -130,20 +131,77 @@ TEST_F(SpaceAccountTest, WorkIsReportedWhileItKeepsAskingInVain) {
   EXPECT_THAT(account_->Report().waiting, IsEmpty());
 }
 
-TEST_F(SpaceAccountTest, OutdatedStatesAreDroppedOneAtATimeAndOnlyIfThatHelps) {
+TEST_F(SpaceAccountTest, OutdatedStatesAreDroppedOneAtATimeAndOnlyIfTheirOwnSnapshotsThenFit) {
   sizes_ = {{StateId(1), {.bytes = 150}}, {StateId(2), {.bytes = 150}}};
-  const auto should_drop = [&](ShardId shard) {
-    EXPECT_EQ(Transfer(shard, 1200), nullptr);
+  const auto should_drop = [&](ShardId shard, uint64_t snapshot) {
+    EXPECT_EQ(Transfer(shard, snapshot), nullptr);
     return account_->ShouldDrop(shard, StateId(shard));
   };
   for (int i = 0; i < SpaceAccount::kMeasurementsToReclaim; ++i) {
     Measure();
-    EXPECT_FALSE(should_drop(1));
+    EXPECT_FALSE(should_drop(1, 1151));
+    EXPECT_FALSE(should_drop(2, 1151)) << "dropping both would leave one of them without data";
   }
-  EXPECT_FALSE(should_drop(2)) << "it has only begun to wait";
-  EXPECT_TRUE(should_drop(1));
+  EXPECT_TRUE(should_drop(1, 1150));
   Measure(SpaceAccount::kMeasurementsUntilReported);
-  EXPECT_FALSE(should_drop(2));
+  EXPECT_FALSE(should_drop(2, 1150));
+}
+
+TEST_F(SpaceAccountTest, TheSpaceOfADroppedStateIsKeptForItsSnapshot) {
+  sizes_ = {{StateId(1), {.bytes = 150}}};
+  EXPECT_EQ(Transfer(1, 1150), nullptr);
+  Measure(SpaceAccount::kMeasurementsUntilReported);
+  ASSERT_TRUE(account_->ShouldDrop(1, StateId(1)));
+  spare_ += 150;
+  Measure();
+  EXPECT_EQ(Transfer(2, 1), nullptr);
+  EXPECT_EQ(account_->ReserveForRestore(5), 5);
+  EXPECT_FALSE(account_->AdmitCatchUp(1));
+  auto transfer = Transfer(1, 1150);
+  ASSERT_NE(transfer, nullptr);
+  EXPECT_FALSE(account_->AdmitCatchUp(1));
+  transfer = nullptr;
+  EXPECT_TRUE(account_->AdmitCatchUp(1));
+}
+
+TEST_F(SpaceAccountTest, NewEntriesWaitForAMeasurementOnceTheirChargesAreNearTheSpareSpace) {
+  const uint64_t allowance = account_->AllowanceForProposals();
+  EXPECT_EQ(allowance, (1000 / 2 + 40 / 16) / 6);
+  EXPECT_FALSE(account_->WantsEarlyMeasurement());
+  account_->ChargeProposals(allowance);
+  EXPECT_EQ(account_->AllowanceForProposals(), 0);
+  EXPECT_TRUE(account_->AdmitNewEntries(100));
+  EXPECT_FALSE(account_->AdmitNewEntries(1));
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_TRUE(account_->WantsEarlyMeasurement());
+    account_->OnEarlyMeasurement();
+  }
+  EXPECT_FALSE(account_->WantsEarlyMeasurement());
+  EXPECT_EQ(account_->AllowanceForProposals(), allowance);
+  account_->KeepCharged(/*queued_entry_bytes=*/50);
+  EXPECT_EQ(account_->AllowanceForProposals(), allowance - 50);
+}
+
+TEST_F(SpaceAccountTest, NewEntriesAreLimitedByTheFullestVolume) {
+  account_->SetVolumes({.spare_bytes = 6000, .reserve_bytes = 96, .least_spare_bytes = 60});
+  EXPECT_EQ(account_->AllowanceForProposals(), 5);
+}
+
+TEST_F(SpaceAccountTest, ASplitThatRanOutOfSpaceWaitsLongerAfterEachFailure) {
+  const SpaceClaim claim{.use = SpaceUse::kSplit, .shard = 2, .bytes = 600};
+  for (const int failures : {1, 2}) {
+    auto split = account_->Reserve(claim);
+    ASSERT_NE(split, nullptr);
+    spare_ = 0;
+    Measure();
+    ASSERT_EQ(split->Admit(1), Admission::kNoSpace);
+    split = nullptr;
+    spare_ = 1000;
+    Measure(failures * SpaceAccount::kMeasurementsBetweenSplits - 1);
+    EXPECT_THAT(account_->Report().waiting, ElementsAre(SpaceClaim{SpaceUse::kSplit, 2, 1150, 150}));
+    EXPECT_EQ(account_->Reserve(claim), nullptr);
+    Measure();
+  }
 }
 
 TEST_F(SpaceAccountTest, AnOutdatedStateIsDroppedForItsHistoryOnlyIfThatFillsTheDisk) {

@@ -6,7 +6,7 @@
 //
 // A state is filled under a number that was taken before its first byte (LogWriter::TakeState), and is nobody's until
 // the log store names it in a shard's Copy. Numbers that no copy names after a start belong to snapshots that a crash
-// cut short; these go on, or Drop removes them (restore.h).
+// cut short; these go on, or Drop removes them (restore.h). While the node runs, state_sweeper.h finds such states.
 //
 //   Threads:  any. One caller at a time writes to a state.
 //   Blocking: Apply waits for memory only; Read with kMemory, too. All others may wait for the disk.

@@ -1,6 +1,5 @@
 #include "kvstore/store/provisioner.h"
 
-#include <map>
 #include <vector>
 
 namespace troupe {
@@ -10,12 +9,6 @@ namespace {
 constexpr Duration kCancelTimeout = absl::Minutes(10);
 
 }  // namespace
-
-Future<void> Provisioner::Write(LogWrite write) {
-  auto [written, reply] = MakeFuture<void>();
-  disk_.writer.Write(std::move(write), [reply = std::move(reply)]() mutable { reply(absl::OkStatus()); });
-  return std::move(written);
-}
 
 void Provisioner::Handle(CreateReplica create, Reply<void> reply, Context& context) {
   auto [state, taken] = MakeFuture<StateId>();
@@ -53,29 +46,9 @@ void Provisioner::Handle(EraseReplica erase, Reply<void> reply, Context& context
   context.Then(snapshots_.Ask(CancelFetch{erase.shard}, kCancelTimeout),
                [this, context, erase, reply = std::move(reply)](const absl::Status& cancelled) mutable {
                  if (!cancelled.ok()) return Handle(erase, std::move(reply), context);
-                 // The empty write is a fence: the stopped replica's last write may have changed its state.
-                 context.Then(Write({.shard = erase.shard}),
-                              [this, context, erase, reply = std::move(reply)](const absl::Status& fenced) mutable {
-                                fenced.ok() ? Erase(erase.shard, std::move(reply), context) : reply(fenced);
-                              });
+                 disk_.writer.Write({.shard = erase.shard, .sync = true, .erase = true},
+                                    [reply = std::move(reply)]() mutable { reply(absl::OkStatus()); });
                });
-}
-
-void Provisioner::Erase(ShardId shard, Reply<void> reply, Context& context) {
-  std::vector<StateId> states{disk_.logs.Copies().at(shard).state};
-  const std::map<ShardId, StateId> unfinished = disk_.logs.Unfinished();
-  if (unfinished.contains(shard)) states.push_back(unfinished.at(shard));
-  context.Then(Write({.shard = shard, .sync = true, .erase = true}),
-               [this, context, states, reply = std::move(reply)](const absl::Status& erased) mutable {
-                 reply(erased);
-                 if (!erased.ok()) return;
-                 for (const StateId state : states) Drop(state, context);
-               });
-}
-
-// What a crash or an error leaves of the state is dropped at the next start.
-void Provisioner::Drop(StateId state, Context& context) {
-  context.RunBlocking([&states = disk_.states, state] { return states.Drop(state); }, [](const absl::Status&) {});
 }
 
 }  // namespace troupe

@@ -19,7 +19,7 @@ struct CreateReplica {
   raft::ReplicaId id;
   bool is_child = false;  // whether a split has made the shard
 };
-// The answer comes when the tombstone is durable. The data is dropped after that.
+// The answer comes when the tombstone is durable. The store's sweeper then drops the data.
 struct EraseReplica {
   ShardId shard = 0;
 };
@@ -36,10 +36,6 @@ struct CreateChildren {
   std::vector<split::ChildState> children;
 };
 
-struct DropUnusedState {
-  StateId state;
-};
-
 class Provisioner : public Actor<Provisioner> {
  public:
   Provisioner(Disk disk, Address<Snapshots> snapshots) : disk_(disk), snapshots_(std::move(snapshots)) {}
@@ -48,13 +44,8 @@ class Provisioner : public Actor<Provisioner> {
   void Handle(EraseReplica erase, Reply<void> reply, Context& context);
   void Handle(TakeChildStates take, Reply<StateId> reply, Context& context);
   void Handle(const CreateChildren& create, Reply<void> reply, Context& context);
-  void Handle(DropUnusedState drop, Context& context) { Drop(drop.state, context); }
 
  private:
-  Future<void> Write(LogWrite write);
-  void Erase(ShardId shard, Reply<void> reply, Context& context);
-  void Drop(StateId state, Context& context);
-
   const Disk disk_;
   const Address<Snapshots> snapshots_;
 };

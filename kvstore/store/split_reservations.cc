@@ -1,26 +1,27 @@
 #include "kvstore/store/split_reservations.h"
 
 #include <algorithm>
+#include <vector>
 
 namespace troupe {
 
-ChildStates SplitReservations::Add(const ShardMap& map, ShardId parent, StateId first) {
-  auto children = std::make_shared<std::vector<split::ChildState>>();
+ChildStates SplitReservations::Add(const ShardMap& map, ShardId parent, StateId first, StateHolds& holds) {
+  struct HeldStates {
+    std::vector<split::ChildState> children;
+    std::vector<StateHold> holds;
+  };
+  const auto held = std::make_shared<HeldStates>();
   for (const ShardId child : map.ChildrenOf(parent)) {
-    const StateId state = first + children->size();
-    children->push_back({child, map.RangeOf(child), state});
-    reserved_[state] = {child, children};
+    const StateId state = first + held->children.size();
+    held->children.push_back({child, map.RangeOf(child), state});
+    held->holds.push_back(holds.Hold(state));
+    reserved_[state] = {child, held};
   }
-  return children;
+  return {held, &held->children};
 }
 
-std::vector<StateId> SplitReservations::TakeAbandoned() {
-  std::vector<StateId> abandoned;
-  for (const auto& [state, reserved] : reserved_) {
-    if (reserved.users.expired()) abandoned.push_back(state);
-  }
-  for (const StateId state : abandoned) reserved_.erase(state);
-  return abandoned;
+bool SplitReservations::ForgetAbandoned() {
+  return std::erase_if(reserved_, [](const auto& each) { return each.second.users.expired(); }) > 0;
 }
 
 bool SplitReservations::Prepares(ShardId child) const {

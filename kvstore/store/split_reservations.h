@@ -4,21 +4,21 @@
 
 #include <map>
 #include <memory>
-#include <vector>
 
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/replica/host/split_host.h"
+#include "kvstore/storage/state_holds.h"
 
 namespace troupe {
 
 class SplitReservations {
  public:
-  // The children of `parent` get the state `first` and the next one.
-  ChildStates Add(const ShardMap& map, ShardId parent, StateId first);
+  // The children of `parent` get the state `first` and the next one. The result holds both.
+  ChildStates Add(const ShardMap& map, ShardId parent, StateId first, StateHolds& holds);
   // The state belongs to a replica now.
   void Adopt(StateId state) { reserved_.erase(state); }
-  // Returns the states that must be dropped.
-  std::vector<StateId> TakeAbandoned();
+  // Forgets the states that nobody uses any more, and returns whether there were any.
+  bool ForgetAbandoned();
 
   // Whether the shard's parent may yet create its replica.
   bool Prepares(ShardId child) const;

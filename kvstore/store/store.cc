@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
@@ -39,17 +40,29 @@ SpawnOptions ShardOptions(LimitScale scale) {
           .restart_backoff = {.initial = absl::Milliseconds(100), .max = absl::Seconds(10)}};
 }
 
-// An application node that has left stays in the map for a while, and every heartbeat would report it as unheard.
-ClusterMap PresentNodesOf(const ClusterMap& map, const Cluster& cluster) {
-  ClusterMap present;
+bool IsApplicationNode(const ClusterMap& map, const ClusterMap::Node& node) {
+  return !node.storage && !map.HasReplicas(node);
+}
+
+// Two application nodes need only gossip. With heartbeats, each one's idle cost would grow with their number.
+bool ExchangeHeartbeats(const ClusterMap& map, const ClusterMap::Node& one, const ClusterMap::Node& other) {
+  return map.version < kFewerHeartbeatsVersion || !IsApplicationNode(map, one) || !IsApplicationNode(map, other);
+}
+
+// The nodes whose heartbeats `self` expects, and the removed ones.
+ClusterMap WatchedNodesOf(const ClusterMap& map, uint32_t self, const Cluster& cluster) {
+  const ClusterMap::Node* const own = map.Find(self);
+  ClusterMap watched;
   for (const ClusterMap::Node& node : map.nodes) {
-    if (!node.storage && node.state != ClusterMap::NodeState::kRemoved) {
+    if (node.state != ClusterMap::NodeState::kRemoved && IsApplicationNode(map, node)) {
+      if (own != nullptr && !ExchangeHeartbeats(map, *own, node)) continue;
+      // An application node that has left stays in the map for a while.
       const std::optional<Directory::Holder> holder = cluster.Find(NodeName(node.number));
-      if ((!holder.has_value() || holder->left) && !map.HasReplicas(node)) continue;
+      if (!holder.has_value() || holder->left) continue;
     }
-    present.nodes.push_back(node);
+    watched.nodes.push_back(node);
   }
-  return present;
+  return watched;
 }
 
 // Drops the addresses of nodes without replicas, such as those that were replaced.
@@ -165,7 +178,6 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool take
   if (!registered.ok()) return context.Fail(registered);
   on_disk_[shard] = id;
   replicas_[shard] = std::move(replica);
-  condemned_[shard] = host.condemned;
   TellWanted(shard);
   if (handing_over_) replicas_[shard].Tell(GiveUpLead{});
   if (auto early = early_messages_.extract(shard)) {
@@ -213,18 +225,18 @@ void Store::Handle(RaftTick, Context& context) {
   if (holds_replicas_) {
     // The rest would take the replicas that are held back for missing, and save the clocks without theirs.
     TickReplicas(now, /*again=*/false);
-    if (again) {
-      last_told_ = now;
-      LookAtDisk(context);
-    }
+    if (again) last_told_ = now;
+    MeasureDiskIfDue(again, context);
     context.After(kTick, RaftTick{});
     return TellOfHandOver();
   }
-  if (again && number_ != 0) fitness_.SetMap(PresentNodesOf(wanted_, around_.cluster), number_);
-  LookAtLinks(now);
+  CheckFitness(now, again);
   context.After(TickReplicas(now, again) ? kTick : kTickAtRest, RaftTick{});
   CutLogsIfLong(context);
-  DropAbandonedStates(context);
+  MeasureDiskIfDue(again, context);
+  DropUnownedStates(/*retry=*/again, context);
+  // Children may have been waiting for a split that has now given up.
+  if (reservations_.ForgetAbandoned()) FollowMap(context);
   if (again) {
     last_told_ = now;
     std::vector<ShardId> shards;
@@ -235,7 +247,6 @@ void Store::Handle(RaftTick, Context& context) {
     health_.Look(shards);
     health_.LookAtLanes(around_.transport);
     KeepClock(context);
-    LookAtDisk(context);
     EraseSplitParents(context);
     for (const ShardId shard : moved_away_) EraseUnlessInUse(shard, context);
   }
@@ -339,10 +350,21 @@ void Store::KeepClock(Context& context) {
       });
 }
 
-void Store::LookAtLinks(Instant now) {
+// None of this needs a blocking thread, since a disk that hangs may have taken them all.
+void Store::CheckFitness(Instant now, bool again) {
   const bool was_fit = around_.beats->own_disk().fit();
+  if (again) {
+    if (number_ != 0) fitness_.SetMap(WatchedNodesOf(wanted_, number_, around_.cluster), number_);
+    if (fitness_.CheckReads()) health_.ReadsHang();
+    const auto counts_of = [this](uint32_t node) {
+      const std::optional<Directory::Holder> holder = around_.cluster.Find(NodeName(node));
+      return holder.has_value() ? around_.transport.CountsOf(holder->node.address) : std::nullopt;
+    };
+    fitness_.CheckLanes(counts_of, now);
+  }
   const std::set<uint32_t> unreachable = fitness_.CheckLinks(now);
   health_.LookAtLinks(unreachable);
+  health_.LookAtStuckLanes(fitness_.peers_with_stuck_lanes());
   if (std::exchange(cut_off_, !unreachable.empty()) || cut_off_) {
     std::set<std::string> names;
     for (const uint32_t node : unreachable) names.insert(around_.routes.NodeNameOf(MakeReplicaId(node, 0)));
@@ -406,10 +428,11 @@ void Store::Handle(CarryOutMap wanted, Context& context) {
   TakeNumber(self->number, context);
   BeatTo to{.self = self->number};
   for (const ClusterMap::Node& node : wanted_.nodes) {
-    if (node.number != self->number && node.state != ClusterMap::NodeState::kRemoved) to.others.push_back(node.number);
+    if (node.number == self->number || node.state == ClusterMap::NodeState::kRemoved) continue;
+    if (ExchangeHeartbeats(wanted_, *self, node)) to.others.push_back(node.number);
   }
   beat_sender_.Tell(std::move(to));
-  fitness_.SetMap(PresentNodesOf(wanted_, around_.cluster), self->number);
+  fitness_.SetMap(WatchedNodesOf(wanted_, self->number, around_.cluster), self->number);
   FollowMap(context);
   for (const auto& [shard, replica] : replicas_) TellWanted(shard);
 }
@@ -467,10 +490,6 @@ void Store::Handle(const Terminated& terminated, Context& context) {
   context.Then(provisioner_.Ask(EraseReplica{shard}, kProvisionTimeout), [this, context,
                                                                           shard](const absl::Status& erased) mutable {
     if (!erased.ok()) return;
-    // A replica that was stopped while it installed a snapshot has not dropped its previous state.
-    if (const uint64_t replaced = *condemned_.extract(shard).mapped(); replaced != 0) {
-      provisioner_.Tell(DropUnusedState{StateId(replaced)});
-    }
     on_disk_.erase(shard);
     changing_.erase(shard);
     around_.cluster.health().events().Add(

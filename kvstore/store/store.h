@@ -35,6 +35,7 @@
 #include "kvstore/replica/links/term_exchange.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/split/early_messages.h"
+#include "kvstore/storage/state_sweeper.h"
 #include "kvstore/store/layout_converter.h"
 #include "kvstore/store/node_scan.h"
 #include "kvstore/store/provisioner.h"
@@ -78,7 +79,7 @@ struct PeerLost {
 struct StoreSurroundings {
   Cluster& cluster;
   Routes& routes;
-  Transport& transport;
+  LaneMeter& transport;
   std::shared_ptr<RaftLinks> links;
   std::shared_ptr<TermExchange> terms;
   std::shared_ptr<Beats> beats;
@@ -86,8 +87,8 @@ struct StoreSurroundings {
   Address<Snapshots> snapshots;
   Disk disk;
   uint64_t seed = 0;  // decides about the chances of elections
-  // How much room the disk has. Called once a second, on a thread that may wait.
-  std::function<DiskRoom()> look_at_disk = [] { return DiskRoom::kEnough; };
+  // Measures how much room the disk has. Called on a thread that may wait.
+  std::function<DiskRoom(Measurement)> look_at_disk = [](Measurement) { return DiskRoom::kEnough; };
   // The logs are in memory, too, and a start reads them all. ReplicaHost says what this limits.
   size_t max_log_bytes = 64 << 20;
   // The store keeps this up to date: whether this node leads the map group.
@@ -112,7 +113,8 @@ class Store : public Actor<Store> {
   explicit Store(StoreSurroundings surroundings)
       : around_(std::move(surroundings)),
         health_(around_.cluster, around_.routes, *around_.beats, around_.disk, around_.budget.queued_log_bytes),
-        fitness_(*around_.beats, around_.disk.writer),
+        fitness_(*around_.beats, around_.disk),
+        sweeper_(around_.disk),
         shard_clocks_(around_.clock, around_.disk.logs) {}
 
   void Started(Context& context);
@@ -147,12 +149,13 @@ class Store : public Actor<Store> {
   bool TickReplicas(Instant now, bool again);
   void CutLogsIfLong(Context& context);
   void KeepClock(Context& context);
-  void LookAtLinks(Instant now);
+  void CheckFitness(Instant now, bool again);
   void TellOfLeaders(Instant now);
   void TellOfHandOver();
 
   // store_space.cc
-  void LookAtDisk(Context& context);
+  void MeasureDiskIfDue(bool routine_is_due, Context& context);
+  void DropUnownedStates(bool retry, Context& context);
   void OnDiskMeasured(DiskRoom room, Context& context);
   // Fills in the last two fields of FetchState. The result may be called on any thread.
   std::function<Future<FetchedState>(FetchState)> SizedFetch() const;
@@ -162,7 +165,6 @@ class Store : public Actor<Store> {
   // store_split.cc
   SplitHost SplitHostFor(ShardId shard, bool takes_over, Context& context) const;
   bool HasOrHadReplica(ShardId shard) const;
-  void DropAbandonedStates(Context& context);
   void EraseSplitParents(Context& context);
 
   const StoreSurroundings around_;
@@ -170,11 +172,11 @@ class Store : public Actor<Store> {
   Address<BeatSender> beat_sender_;
   StoreHealth health_;
   FitnessMonitor fitness_;
+  StateSweeper sweeper_;
   ShardClocks shard_clocks_;
   uint32_t number_ = 0;  // the number of this node; 0 while it is unknown
   ClusterMap wanted_;
-  absl::btree_map<ShardId, Address<Replica>> replicas_;                  // small, since each tick goes through it
-  std::map<ShardId, std::shared_ptr<std::atomic<uint64_t>>> condemned_;  // each replica's ReplicaHost::condemned
+  absl::btree_map<ShardId, Address<Replica>> replicas_;  // small, since each tick goes through it
   const std::shared_ptr<std::atomic<size_t>> uncut_bytes_ = std::make_shared<std::atomic<size_t>>(0);
   const std::shared_ptr<PinnedLogs> pinned_logs_ = std::make_shared<PinnedLogs>();
   const std::shared_ptr<MapFacts> map_facts_ = std::make_shared<MapFacts>();
@@ -186,7 +188,8 @@ class Store : public Actor<Store> {
   bool holds_replicas_ = true;  // until all replicas on disk have been started
   bool flushing_ = false;
   bool keeping_clock_ = false;
-  bool looking_at_disk_ = false;
+  bool measuring_disk_ = false;
+  bool routine_measurement_due_ = false;
   Instant started_;
   Instant last_told_;  // when the replicas were told again what is wanted
   std::vector<Reply<void>> waiting_for_leaders_;

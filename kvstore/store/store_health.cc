@@ -250,6 +250,28 @@ void StoreHealth::LookAtLinks(const std::set<uint32_t>& unreachable) {
   }
 }
 
+void StoreHealth::ReadsHang() {
+  cluster_.health().Report(Now(), "hung reads",
+                           {.summary = absl::StrCat("reads from the disk of node ", cluster_.self().name, " hang"),
+                            .remedy = "check the disk; other nodes lead its shards, if they have replicas",
+                            .own = true},
+                           kLasts);
+}
+
+void StoreHealth::LookAtStuckLanes(const std::set<uint32_t>& peers) {
+  for (const uint32_t number : peers) {
+    const std::string self = cluster_.self().name;
+    const std::string peer = routes_.NodeNameOf(MakeReplicaId(number, 0));
+    cluster_.health().Report(
+        Now(), absl::StrCat("lanes to ", peer),
+        {.summary = absl::StrCat("messages between node ", std::min(self, peer), " and node ", std::max(self, peer),
+                                 " do not arrive, although heartbeats do"),
+         .remedy = "check that the network between them passes large packets, and that all its links have the same MTU",
+         .own = true},
+        kUntilNextLook);
+  }
+}
+
 // Each lane has its own connection. If a peer advertises a wrong address, or a firewall blocks one direction, only the
 // lanes that the peer has dialled itself work. Heartbeats may be among those, so LookAtLinks would find nothing.
 void StoreHealth::LookAtLanes(Transport& transport) {

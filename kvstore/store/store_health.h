@@ -42,6 +42,10 @@ class StoreHealth {
   void LookAtDisk(const Beats::DiskNews& disk);
   // Tells which live nodes this one is cut off from.
   void LookAtLinks(const std::set<uint32_t>& unreachable);
+  // Tells that a read of this node's files hangs.
+  void ReadsHang();
+  // Tells with which nodes a lane is stuck, in either direction.
+  void LookAtStuckLanes(const std::set<uint32_t>& peers);
   // Finds peers that send heartbeats, but that this node cannot dial on another lane. To be called about once a second.
   void LookAtLanes(Transport& transport);
   // Tells of an error of the state store; only damage and a full disk matter here. May be called on any thread.

@@ -18,13 +18,19 @@ namespace {
 // A transfer ends by itself when it makes no progress, so this deadline should never be reached.
 constexpr Duration kTransferTimeout = absl::Hours(12);
 
-DiskRoom MeasureDisk(const Disk& disk, const std::function<DiskRoom()>& look_at_volumes) {
+DiskRoom MeasureDisk(const Disk& disk, const std::function<DiskRoom(Measurement)>& look_at_volumes,
+                     Measurement measurement) {
+  if (measurement == Measurement::kEarly) {
+    const DiskRoom room = look_at_volumes(measurement);
+    disk.space->OnEarlyMeasurement();
+    return room;
+  }
   std::map<ShardId, StateId> replicas;
   std::vector<StateId> states = disk.space->TrackedStates();
   for (const auto& [shard, replica] : disk.logs.Copies()) states.push_back(replicas[shard] = replica.state);
   for (const auto& [shard, state] : disk.logs.Unfinished()) states.push_back(state);
   std::map<StateId, StateSize> sizes = disk.states.Sizes(states);
-  const DiskRoom room = look_at_volumes();
+  const DiskRoom room = look_at_volumes(measurement);
   disk.space->SetStates(std::move(replicas), std::move(sizes));
   return room;
 }
@@ -48,14 +54,39 @@ bool IsTight(const SpaceAccount& account) {
 
 }  // namespace
 
-void Store::LookAtDisk(Context& context) {
-  if (std::exchange(looking_at_disk_, true)) return;
-  context.RunBlocking([disk = around_.disk,
-                       look = around_.look_at_disk]() -> absl::StatusOr<DiskRoom> { return MeasureDisk(disk, look); },
-                      [this, context](absl::StatusOr<DiskRoom> room) mutable {
-                        looking_at_disk_ = false;
-                        if (room.ok()) OnDiskMeasured(*room, context);  // otherwise no blocking thread was free
-                      });
+void Store::MeasureDiskIfDue(bool routine_is_due, Context& context) {
+  routine_measurement_due_ |= routine_is_due;
+  if (measuring_disk_) return;
+  // Only a routine measurement checks the files, so an early one would hide that they are lost.
+  const bool early_is_due =
+      around_.disk.space->WantsEarlyMeasurement() && around_.beats->own_disk().room != DiskRoom::kLost;
+  if (!routine_measurement_due_ && !early_is_due) return;
+  const Measurement measurement =
+      std::exchange(routine_measurement_due_, false) ? Measurement::kRoutine : Measurement::kEarly;
+  measuring_disk_ = true;
+  auto measure = [disk = around_.disk, look = around_.look_at_disk, measurement]() -> absl::StatusOr<DiskRoom> {
+    const size_t queued_bytes = disk.writer.queued_bytes();
+    const DiskRoom room = MeasureDisk(disk, look, measurement);
+    disk.space->KeepCharged(queued_bytes);
+    return room;
+  };
+  context.RunBlocking(std::move(measure), [this, context, measurement](absl::StatusOr<DiskRoom> room) mutable {
+    measuring_disk_ = false;
+    if (!room.ok()) return;  // no blocking thread was free
+    if (measurement == Measurement::kRoutine) return OnDiskMeasured(*room, context);
+    Beats::DiskNews news = around_.beats->own_disk();
+    if (std::exchange(news.room, *room) == *room) return;
+    around_.beats->SetDisk(news);
+    routine_measurement_due_ = true;  // which does all else that a full disk needs
+    for (const auto& [shard, replica] : replicas_) replica.Tell(RaftTick{});
+  });
+}
+
+void Store::DropUnownedStates(bool retry, Context& context) {
+  for (const StateId state : sweeper_.TakeUnowned(retry)) {
+    context.RunBlocking([&states = around_.disk.states, state] { return states.Drop(state); },
+                        [this, state](const absl::Status& dropped) { sweeper_.OnDropped(state, dropped.ok()); });
+  }
 }
 
 void Store::OnDiskMeasured(DiskRoom room, Context& context) {
@@ -117,7 +148,7 @@ void Store::EraseParentsForSpace(Context& context) {
   for (const auto& [shard, replica] : around_.disk.logs.Copies()) {
     if (SplitOrderOf(wanted_, shard) != split::SplitOrder::kPublished) continue;
     const auto needs_its_space = [&, state = replica.state](ShardId heir) {
-      return around_.disk.space->ShouldDrop(heir, state) || around_.disk.space->ShouldDropForHistory(state);
+      return around_.disk.space->ShouldDropParent(heir, state) || around_.disk.space->ShouldDropForHistory(state);
     };
     if (std::ranges::any_of(wanted_.shard_map().LiveShardsOf(shard), needs_its_space)) EraseUnlessInUse(shard, context);
   }

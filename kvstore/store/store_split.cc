@@ -41,7 +41,7 @@ void Store::Handle(ReserveChildStates request, Reply<ChildStates> reply, Context
   context.Then(
       provisioner_.Ask(TakeChildStates{request.parent}, kSplitStepTimeout),
       [this, map, parent = request.parent, reply = std::move(reply)](const absl::StatusOr<StateId>& first) mutable {
-        first.ok() ? reply(reservations_.Add(map, parent, *first)) : reply(first.status());
+        first.ok() ? reply(reservations_.Add(map, parent, *first, *around_.disk.holds)) : reply(first.status());
       });
 }
 
@@ -63,13 +63,6 @@ void Store::Handle(DivideReplica request, Reply<void> reply, Context& context) {
                  }
                  FollowMap(context);
                });
-}
-
-void Store::DropAbandonedStates(Context& context) {
-  const std::vector<StateId> abandoned = reservations_.TakeAbandoned();
-  for (const StateId state : abandoned) provisioner_.Tell(DropUnusedState{state});
-  // Children may have been waiting for these states.
-  if (!abandoned.empty()) FollowMap(context);
 }
 
 // A parent stays for one more call, and so tells the requests that are on their way that they had no effect.

@@ -158,7 +158,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
     : system_(std::make_unique<ActorSystem>(env.executor)),
       raise_(std::make_shared<VersionRaise>(MustRaiseVersion(env, saved))),
       logs_(env.disk.logs),
-      quarantine_(env.transport, facts),
+      transport_(std::make_unique<LaneMeter>(env.transport)),
+      quarantine_(*transport_, facts),
       cluster_({.self = std::move(identity),
                 .seeds = seeds,
                 .refused = env.refused,
@@ -232,34 +233,34 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   const SnapshotLimits snapshot_limits{.rate = env.snapshot_rate,
                                        .import_bytes = env.budget.snapshot_import_bytes,
                                        .window_bytes = env.budget.snapshot_window_bytes};
-  const Address<Snapshots> snapshots = system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk,
+  const Address<Snapshots> snapshots = system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, transport_.get(), env.disk,
                                                                  snapshot_limits, env.random.Split("snapshots"));
   snapshot_inbox_ = std::make_unique<SnapshotInbox>(snapshots);
   cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
   const auto listener = std::make_shared<ShardListeners>(
       std::vector{leases_->listener(), virtual_actors_->listener(), transactions_->listener(), etcd_->listener()});
   const auto cut_off = [this](const std::set<std::string>& nodes) { virtual_actors_->hosts().SetCutOff(nodes); };
-  const auto terms = std::make_shared<TermExchange>(cluster_, env.transport, env.random.Split("terms"));
-  store_ = system_->Spawn<Store>(
-      SpawnOptions{}, StoreSurroundings{.cluster = cluster_,
-                                        .routes = routes_,
-                                        .transport = env.transport,
-                                        .links = std::make_shared<RaftLinks>(cluster_, env.transport, clock_),
-                                        .terms = terms,
-                                        .beats = beats_,
-                                        .clock = clock_,
-                                        .snapshots = snapshots,
-                                        .disk = env.disk,
-                                        .seed = env.random.Split("store").Next(),
-                                        .look_at_disk = env.look_at_disk,
-                                        .max_log_bytes = env.max_log_bytes,
-                                        .leads_map = leads_map,
-                                        .budget = env.budget,
-                                        .listener = listener,
-                                        .cut_off = cut_off,
-                                        .copy_rate = env.snapshot_rate,
-                                        .count_keyspace_keys = etcd::CountKeyspaceKeys,
-                                        .raise = raise_});
+  const auto terms = std::make_shared<TermExchange>(cluster_, *transport_, env.random.Split("terms"));
+  store_ = system_->Spawn<Store>(SpawnOptions{},
+                                 StoreSurroundings{.cluster = cluster_,
+                                                   .routes = routes_,
+                                                   .transport = *transport_,
+                                                   .links = std::make_shared<RaftLinks>(cluster_, *transport_, clock_),
+                                                   .terms = terms,
+                                                   .beats = beats_,
+                                                   .clock = clock_,
+                                                   .snapshots = snapshots,
+                                                   .disk = env.disk,
+                                                   .seed = env.random.Split("store").Next(),
+                                                   .look_at_disk = env.look_at_disk,
+                                                   .max_log_bytes = env.max_log_bytes,
+                                                   .leads_map = leads_map,
+                                                   .budget = env.budget,
+                                                   .listener = listener,
+                                                   .cut_off = cut_off,
+                                                   .copy_rate = env.snapshot_rate,
+                                                   .count_keyspace_keys = etcd::CountKeyspaceKeys,
+                                                   .raise = raise_});
   StartPlacement(env, IsUsable(saved) ? saved : ClusterMap(), /*knows_peers=*/!seeds.empty(), leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
   raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, terms, env.budget.raft_inbox_bytes);

@@ -42,6 +42,7 @@ class AppHost;
 class ClusterClock;
 class DurableTopics;
 class LagMonitor;
+class LaneMeter;
 class LeaseService;
 class LockService;
 class Placement;
@@ -91,7 +92,7 @@ struct Env {
   ShardId shards = kLegacyShards;                           // counts until the disk or a map tells the number
   size_t max_log_bytes = 64 << 20;                          // see StoreSurroundings
   uint64_t snapshot_rate = 64 << 20;                        // see Snapshots
-  std::function<DiskRoom()> look_at_disk = [] { return DiskRoom::kEnough; };  // so is this
+  std::function<DiskRoom(Measurement)> look_at_disk = [](Measurement) { return DiskRoom::kEnough; };  // so is this
   const App* app = nullptr;  // the program's own actors, if any; copied, and started by app_host().Start()
   PlacementSettings placement = {};
   // The directory's format, which on the bootstrap node becomes the cluster version. `save_format` raises it durably.
@@ -181,6 +182,7 @@ class TroupeNode {
   std::unique_ptr<ActorSystem> system_;
   const std::shared_ptr<VersionRaise> raise_;
   const LogStore& logs_;
+  const std::unique_ptr<LaneMeter> transport_;
   Quarantine quarantine_;
   Cluster cluster_;
   const std::function<void(const absl::Status& reason)> refused_;

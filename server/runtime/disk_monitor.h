@@ -33,6 +33,8 @@ class DiskMonitor {
 
   // To be called about once a second, by one thread at a time. Blocks while it rewrites files.
   DiskRoom Check();
+  // Only measures the free space. For the thread that calls Check.
+  DiskRoom Measure() { return disk_.Measure(reserve_); }
   // Notes which files exist, so that a removal of all of them can be recognized.
   void BeginStop();
   // For a node that is stopping, after the last Check. kDataLoss says what its next start will miss.

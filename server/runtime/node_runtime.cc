@@ -278,7 +278,10 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .shards = LegacyShards(options_),
           .max_log_bytes = budgets_.max_log_bytes,
           .snapshot_rate = ParseSize(config.snapshot_rate).value_or(0),
-          .look_at_disk = [this] { return RunMonitors(); },
+          .look_at_disk =
+              [this](Measurement measurement) {
+                return measurement == Measurement::kEarly ? disk_monitor_->Measure() : RunMonitors();
+              },
           .app = &app,
           .placement = PlacementOf(options_),
           .format = directory.format(),

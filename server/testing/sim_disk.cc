@@ -58,7 +58,7 @@ class WithoutTombstones final : public InMemory {
   absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit,
                             std::function<Duration()> slowest) override {
     const Disk disk = *InMemory::Open(executor, random, std::move(exit), std::move(slowest));
-    return Disk{logs_, disk.writer, disk.states, disk.exit};
+    return Disk{logs_, disk.writer, disk.states, disk.exit, disk.space, disk.holds, disk.reads};
   }
 
  private:

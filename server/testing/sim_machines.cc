@@ -14,6 +14,8 @@ namespace {
 
 constexpr Duration kSync = absl::Milliseconds(2);
 constexpr Duration kSlowSync = absl::Milliseconds(20);
+// A real node waits for its cluster without a limit, and becomes ready whenever that returns.
+constexpr Duration kMaxWaitForCluster = absl::Hours(24);
 
 }  // namespace
 
@@ -87,46 +89,47 @@ void SimMachines::Start(const std::string& name) {
                                        absl::Dec(machine.serial, absl::kZeroPad4)),
                     .generation = machine.memory.generation};
   const uint32_t version = gossiped_versions.contains(name) ? gossiped_versions.at(name) : kNewestClusterVersion;
-  machine.node = std::make_unique<TroupeNode>(NodeIdentity{run, machine.memory.cluster_id, AddressOf(name)}, seeds,
-                                              NodeFacts{.version = "simulated", .started = simulator_.Now()},
-                                              Env{.executor = *machine.executor,
-                                                  .random = random,
-                                                  .transport = *machine.transport,
-                                                  .memory = machine.memory,
-                                                  .disk = *disk,
-                                                  .refused =
-                                                      [end, &machine](const absl::Status& why) {
-                                                        machine.refused = std::string(why.message());
-                                                        end();
-                                                      },
-                                                  .shards = shards,
-                                                  .max_log_bytes = max_log_bytes,
-                                                  .snapshot_rate = snapshot_rate,
-                                                  .look_at_disk = [this, name] { return LookAtDisk(name); },
-                                                  .app = app_of(name),
-                                                  .placement = placement(name),
-                                                  .format = machine.memory.format,
-                                                  .save_format =
-                                                      [&machine](uint32_t format) {
-                                                        machine.memory.format = format;
-                                                        return absl::OkStatus();
-                                                      },
-                                                  .decommissioned =
-                                                      [end, &machine] {
-                                                        machine.left = true;
-                                                        end();
-                                                      },
-                                                  .budget = budget,
-                                                  .tls = tls,
-                                                  .probation = machine.memory.probation,
-                                                  .save_probation =
-                                                      [&machine](const Probation& probation) {
-                                                        machine.memory.probation = probation;
-                                                        return absl::OkStatus();
-                                                      },
-                                                  .gossiped_version = version});
+  machine.node =
+      std::make_unique<TroupeNode>(NodeIdentity{run, machine.memory.cluster_id, AddressOf(name)}, seeds,
+                                   NodeFacts{.version = "simulated", .started = simulator_.Now()},
+                                   Env{.executor = *machine.executor,
+                                       .random = random,
+                                       .transport = *machine.transport,
+                                       .memory = machine.memory,
+                                       .disk = *disk,
+                                       .refused =
+                                           [end, &machine](const absl::Status& why) {
+                                             machine.refused = std::string(why.message());
+                                             end();
+                                           },
+                                       .shards = shards,
+                                       .max_log_bytes = max_log_bytes,
+                                       .snapshot_rate = snapshot_rate,
+                                       .look_at_disk = [this, name](Measurement) { return LookAtDisk(name); },
+                                       .app = app_of(name),
+                                       .placement = placement(name),
+                                       .format = machine.memory.format,
+                                       .save_format =
+                                           [&machine](uint32_t format) {
+                                             machine.memory.format = format;
+                                             return absl::OkStatus();
+                                           },
+                                       .decommissioned =
+                                           [end, &machine] {
+                                             machine.left = true;
+                                             end();
+                                           },
+                                       .budget = budget,
+                                       .tls = tls,
+                                       .probation = machine.memory.probation,
+                                       .save_probation =
+                                           [&machine](const Probation& probation) {
+                                             machine.memory.probation = probation;
+                                             return absl::OkStatus();
+                                           },
+                                       .gossiped_version = version});
   machine.ready = std::make_shared<bool>(false);
-  machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
+  machine.node->Ready(kMaxWaitForCluster).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
 }
 
 DiskRoom SimMachines::LookAtDisk(const std::string& name) {

@@ -1,5 +1,6 @@
 #include "server/testing/sim_network.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -70,6 +71,12 @@ SimNetwork::NodeTransport* SimNetwork::Find(const std::string& address) {
   return found == up_.end() ? nullptr : found->second;
 }
 
+bool SimNetwork::IsTooLarge(const ChannelKey& key, size_t frame_bytes) const {
+  return std::ranges::any_of(frame_limits_, [&](const auto& limit) {
+    return (limit.first == std::get<0>(key) || limit.first == std::get<1>(key)) && frame_bytes > limit.second;
+  });
+}
+
 Duration SimNetwork::MinDelay(const ChannelKey& key) const {
   Duration delay = model_.delay_min;
   for (const auto& [address, distance] : model_.distance) {
@@ -116,7 +123,7 @@ void SimNetwork::Pump(const ChannelKey& key) {
   if (channel.in_flight.empty() || Find(from) == nullptr) return;
   NodeTransport* receiver = Find(to);
   // A connection needs both directions.
-  if (IsCut(key) || IsCut({to, from, lane})) {
+  if (IsCut(key) || IsCut({to, from, lane}) || IsTooLarge(key, channel.in_flight.front().bytes.size())) {
     if (channel.stalled_since == Instant::Never()) channel.stalled_since = simulator_.Now();
     if (simulator_.Now() - channel.stalled_since < model_.patience) return PumpAfter(key, kRetry);
     return Break(key, "no answer");

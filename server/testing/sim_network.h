@@ -34,7 +34,7 @@ struct LinkModel {
   uint64_t burst_gap_micros = 50;
   // The number of datagrams in a thousand that are lost.
   uint64_t loss = 0;
-  // A cut connection stalls for this long before it breaks.
+  // A connection that is cut, or has too large a frame, stalls for this long before it breaks.
   Duration patience = absl::Seconds(2);
   // Whether Transport::Append adds to a frame that has not arrived yet. `intercept` does not see those bytes.
   bool appends = false;
@@ -61,7 +61,12 @@ class SimNetwork {
     for (int lane = 0; lane < kLanes; ++lane) CutLane(from, to, static_cast<Lane>(lane));
   }
   void CutLane(const std::string& from, const std::string& to, Lane lane) { cuts_.emplace(from, to, lane); }
-  void Heal() { cuts_.clear(); }
+  // Stalls each connection of the node at its first larger frame, until Heal, as a link with too small an MTU does.
+  void LimitFrames(const std::string& address, size_t max_bytes) { frame_limits_[address] = max_bytes; }
+  void Heal() {
+    cuts_.clear();
+    frame_limits_.clear();
+  }
   // What all nodes have sent on this lane.
   uint64_t bytes_sent(Lane lane) const { return bytes_sent_[static_cast<size_t>(lane)]; }
   // Ends all connections between the two at once. Both are told what was under way.
@@ -99,6 +104,7 @@ class SimNetwork {
   // Breaks the connections of these lanes between these two, or, if `other` is empty, those of `one` with all.
   void Break(const std::set<Lane>& lanes, const std::string& one, const std::string& other, const std::string& why);
   bool IsCut(const ChannelKey& key) const { return cuts_.contains(key); }
+  bool IsTooLarge(const ChannelKey& key, size_t frame_bytes) const;
   NodeTransport* Find(const std::string& address);
   Duration MinDelay(const ChannelKey& key) const;
   Duration Delay(const ChannelKey& key);
@@ -109,6 +115,7 @@ class SimNetwork {
   std::map<std::string, NodeTransport*> up_;
   std::map<ChannelKey, Channel> channels_;
   std::set<ChannelKey> cuts_;
+  std::map<std::string, size_t> frame_limits_;  // by address
   std::array<uint64_t, kLanes> bytes_sent_{};
 };
 

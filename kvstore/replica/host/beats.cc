@@ -50,7 +50,7 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
   beat.set_workers_hung(workers_hung_);
   MutexLock lock(mutex_);
   beat.set_disk_room(static_cast<uint32_t>(own_disk_.room));
-  beat.set_disk_slow(own_disk_.slow);
+  beat.set_disk_slow(own_disk_.slow || own_disk_.reads_hang);
   beat.set_round_micros(own_disk_.round_micros);
   beat.set_partitioned(own_disk_.partitioned);
   beat.set_space(own_encoded_space_);
@@ -59,6 +59,7 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
     const bool heard = found != nodes_.end() && now - found->second.heard <= kFresh;
     (heard ? beat.mutable_heard_nodes() : beat.mutable_unheard_nodes())->Add(other);
   }
+  beat.mutable_stuck_nodes()->Add(stuck_.begin(), stuck_.end());
   for (const auto& [shard, own] : own_) {
     const auto& [row, touched] = own;
     if (now - touched > kTouched) continue;
@@ -77,6 +78,13 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
   AppendBigEndian(bytes, clock_->Now(now), kClockBytes);
   (void)beat.AppendToString(&bytes);
   return bytes;
+}
+
+// Protobuf merges messages that follow each other.
+std::string Beats::EncodeReceipt(const FramesByLane& received) {
+  internal::v1::LeaderBeat receipt;
+  receipt.mutable_frames_received()->Add(received.begin(), received.end());
+  return receipt.SerializeAsString();
 }
 
 Beats::Leaders Beats::Take(const std::string& cluster_id, std::string_view bytes, Instant now) {
@@ -110,6 +118,9 @@ Beats::Leaders Beats::Take(const std::string& cluster_id, std::string_view bytes
     }
     node.hearing.heard.assign(beat.heard_nodes().begin(), beat.heard_nodes().end());
     node.hearing.unheard.assign(beat.unheard_nodes().begin(), beat.unheard_nodes().end());
+    node.hearing.stuck.assign(beat.stuck_nodes().begin(), beat.stuck_nodes().end());
+    node.frames_received.reset();
+    if (beat.frames_received_size() >= 2) node.frames_received = {beat.frames_received(0), beat.frames_received(1)};
     node.splits.clear();
     for (int i = 0; i < std::min(beat.splitting_shards_size(), beat.split_statuses_size()); ++i) {
       node.splits[beat.splitting_shards(i)] = split::ToCopyStatus(beat.split_statuses(i));
@@ -147,10 +158,21 @@ std::map<uint32_t, Beats::Hearing> Beats::Hearings(Instant now) const {
   return hearings;
 }
 
-void Beats::SetUnreachable(std::set<uint32_t> nodes) {
+void Beats::SetUnreachable(std::set<uint32_t> nodes, bool to_blame) {
   MutexLock lock(mutex_);
   unreachable_ = std::move(nodes);
-  own_disk_.partitioned = !unreachable_.empty();
+  own_disk_.partitioned = !unreachable_.empty() || to_blame;
+}
+
+void Beats::SetStuckLanes(std::set<uint32_t> nodes) {
+  MutexLock lock(mutex_);
+  stuck_ = std::move(nodes);
+}
+
+std::optional<FramesByLane> Beats::FramesReceivedBy(uint32_t node, Instant now) const {
+  MutexLock lock(mutex_);
+  const auto found = nodes_.find(node);
+  return found == nodes_.end() || now - found->second.heard > kFresh ? std::nullopt : found->second.frames_received;
 }
 
 std::vector<uint32_t> Beats::HungNodes(Instant now) const {
@@ -210,8 +232,14 @@ split::CopyStatus Beats::CopyStatusOf(uint32_t node, ShardId shard, Instant now)
 
 void Beats::SetDisk(const DiskNews& own) {
   MutexLock lock(mutex_);
-  own_disk_ = own;
-  own_disk_.partitioned = !unreachable_.empty();
+  own_disk_.room = own.room;
+  own_disk_.slow = own.slow;
+  own_disk_.round_micros = own.round_micros;
+}
+
+void Beats::SetReadsHang(bool hang) {
+  MutexLock lock(mutex_);
+  own_disk_.reads_hang = hang;
 }
 
 Beats::DiskNews Beats::own_disk() const {

@@ -21,6 +21,7 @@
 #ifndef TROUPE_KVSTORE_REPLICA_HOST_BEATS_H_
 #define TROUPE_KVSTORE_REPLICA_HOST_BEATS_H_
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <map>
@@ -57,6 +58,9 @@ struct BeatRow {
   bool operator==(const BeatRow&) const = default;
 };
 
+// Counts for the Raft lane and for the actor lane.
+using FramesByLane = std::array<uint64_t, 2>;
+
 class Beats {
  public:
   explicit Beats(std::shared_ptr<ClusterClock> clock) : clock_(std::move(clock)) {}
@@ -74,13 +78,15 @@ class Beats {
     DiskRoom room = DiskRoom::kEnough;
     bool slow = false;
     uint64_t round_micros = 0;  // LogWriter::round_micros
-    bool partitioned = false;   // whether it and another live node cannot reach each other
+    bool partitioned = false;   // whether it and another live node cannot reach each other on every lane
+    bool reads_hang = false;    // other nodes hear of this as `slow`
 
     // Whether the node should lead shards.
-    bool fit() const { return room == DiskRoom::kEnough && !slow && !partitioned; }
+    bool fit() const { return room == DiskRoom::kEnough && !slow && !partitioned && !reads_hang; }
   };
-  // Leaves `partitioned` as it is.
+  // Leaves `partitioned` and `reads_hang` as they are.
   void SetDisk(const DiskNews& own);
+  void SetReadsHang(bool hang);
   DiskNews own_disk() const;
   // That of another node; one that was not heard of late counts as well.
   DiskNews DiskOf(uint32_t node, Instant now) const;
@@ -97,11 +103,17 @@ class Beats {
   struct Hearing {
     std::vector<uint32_t> heard;
     std::vector<uint32_t> unheard;
+    std::vector<uint32_t> stuck = {};  // as in SetStuckLanes
   };
   // That of each node that was heard of late.
   std::map<uint32_t, Hearing> Hearings(Instant now) const;
-  // The live nodes that this one is cut off from. They and this node then count as partitioned.
-  void SetUnreachable(std::set<uint32_t> nodes);
+  // The live nodes that this one is cut off from. They and this node then count as partitioned, and so does
+  // this node if it is `to_blame` for a stuck lane.
+  void SetUnreachable(std::set<uint32_t> nodes, bool to_blame = false);
+  // The nodes to which a lane from this node is stuck.
+  void SetStuckLanes(std::set<uint32_t> nodes);
+  // What the node says that it has received from this one. Empty if it does not say so, or was not heard of late.
+  std::optional<FramesByLane> FramesReceivedBy(uint32_t node, Instant now) const;
 
   // Whether this node's worker threads hang, and the other nodes that say so of theirs.
   void SetWorkersHung(bool hung) { workers_hung_ = hung; }
@@ -130,6 +142,8 @@ class Beats {
   void LeadNoMore(ShardId shard);
   // What this node, whose number is given, has to say to the others.
   std::string Encode(const std::string& cluster_id, uint32_t node, Instant now) const;
+  // Appending this to the result of Encode tells one node how many of its frames have arrived here.
+  static std::string EncodeReceipt(const FramesByLane& received);
 
   // The shards that a node says it leads, with their terms.
   struct Leaders {
@@ -166,6 +180,7 @@ class Beats {
     std::string encoded_space;
     std::shared_ptr<const NodeSpace> space;
     Hearing hearing;
+    std::optional<FramesByLane> frames_received;
     bool workers_hung = false;
     uint64_t map_epoch = 0;
     std::map<ShardId, Row> rows;
@@ -187,6 +202,7 @@ class Beats {
   std::set<uint32_t> watched_ TROUPE_GUARDED_BY(mutex_);
   std::set<uint32_t> removed_ TROUPE_GUARDED_BY(mutex_);
   std::set<uint32_t> unreachable_ TROUPE_GUARDED_BY(mutex_);
+  std::set<uint32_t> stuck_ TROUPE_GUARDED_BY(mutex_);
   struct Rest {
     Instant until;        // Instant() once the replica has been woken
     uint32_t leader = 0;  // the leader's node; 0 if the leader is here

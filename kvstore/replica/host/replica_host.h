@@ -50,10 +50,10 @@ struct FetchedState {
   std::vector<AnswersRow> answers;
   uint64_t next_expiry = 0;  // the earliest end of a key; 0 if none has one
   std::vector<KeyRecord> txn_rows = {};
+  StateHold hold = nullptr;  // without it, the state is dropped unless the log store names it
 };
-// Fetches the state of a shard from a node. When the answer comes, the state is on this node's disk. An error says that
-// nothing of it is left here, or will be removed at the next start. kResourceExhausted: the state does not fit the
-// disk (space_account.h).
+// Fetches the state of a shard from a node. When the answer comes, the state is on this node's disk.
+// kResourceExhausted: the state does not fit the disk (space_account.h).
 struct FetchState {
   using Result = FetchedState;
   ShardId shard = 0;
@@ -146,9 +146,8 @@ struct ReplicaHost {
   std::function<void(const absl::Status&)> state_failed = [](const absl::Status&) {};
   // Called with what has become of a damaged state.
   std::function<void(ShardId, const std::string&)> healed = [](ShardId, const std::string&) {};
-  // The number of a state that the replica has given up: it is damaged, dropped, or being replaced by a snapshot. 0 if
-  // there is none. The replica's actor may end before it has dropped that state, and then its next incarnation or its
-  // store does.
+  // The number of the last state that the replica has found damaged, or has damaged by dropping it; 0 if there is none.
+  // The replica's next incarnation repairs that state, although it may look intact.
   std::shared_ptr<std::atomic<uint64_t>> condemned = std::make_shared<std::atomic<uint64_t>>(0);
   std::shared_ptr<ClusterClock> clock = std::make_shared<ClusterClock>();
   std::shared_ptr<ShardClock> shard_clock = std::make_shared<ShardClock>(clock);

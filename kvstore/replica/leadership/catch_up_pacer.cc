@@ -58,7 +58,8 @@ CatchUpPacer::CatchUpPacer(const ReplicaHost& host, const PeerTracker& peers)
 void CatchUpPacer::OnTransferProgress(const raft::Raft& raft, const TransferProgress& snapshot) {
   ForgetEarlierLeadership(raft);
   for (const auto& [id, progress] : raft.progress()) {
-    if (progress.state != raft::Progress::State::kSnapshot || host_.address_of(id) != snapshot.receiver) continue;
+    // The follower may have asked for the snapshot by itself, so Raft's state of it says nothing.
+    if (snapshot.index <= progress.match || host_.address_of(id) != snapshot.receiver) continue;
     if (outrun_.contains(id) && snapshot.index <= outrun_.at(id)) continue;
     if (snapshot.index < raft.log().start().index) {
       // The entries after this snapshot are gone, for example because a change of leader has released their pin. If the
@@ -149,7 +150,7 @@ bool CatchUpPacer::IsCatchingUp(const raft::Raft& raft, raft::ReplicaId id, Inst
   const auto progress = raft.progress().find(id);
   if (progress == raft.progress().end() || !peers_.IsResponsive(id, now)) return false;
   // The few entries that a caught-up follower lacks may be large.
-  return !peers_.IsCaughtUp(raft, id, now) || progress->second.next <= raft.log().last_index();
+  return !peers_.IsInSync(raft, id, now) || progress->second.next <= raft.log().last_index();
 }
 
 int64_t CatchUpPacer::FreeBytes() const {

@@ -33,7 +33,7 @@ bool HistoryTrimmer::IsWanted(const raft::Raft& raft, Instant now) const {
       return missing <= saved || (missing > droppable && missing - droppable <= saved);
     }
     // A follower that is behind would not apply the trim, and so would ask for it again and again.
-    return space->excess_history.contains(shard_) && peers_.IsCaughtUp(raft, peer.first, now);
+    return space->excess_history.contains(shard_) && peers_.IsInSync(raft, peer.first, now);
   });
 }
 

@@ -60,7 +60,7 @@ bool LeaderTransfer::PrefersAnother(const raft::Raft& raft, const DesiredPlaceme
 }
 
 void LeaderTransfer::TickPreferred(raft::Raft& raft, const DesiredPlacement& desired, Instant now) {
-  const bool ready = PrefersAnother(raft, desired, now) && peers_.IsCaughtUp(raft, desired.leader, now);
+  const bool ready = PrefersAnother(raft, desired, now) && peers_.IsInSync(raft, desired.leader, now);
   preferred_ready_ticks_ = ready ? preferred_ready_ticks_ + 1 : 0;
   if (preferred_ready_ticks_ < kPreferredReadyTicks + shard_ % 64) return;
   // A replica whose disk hangs looks caught up, but lacks the last entries.

@@ -1,5 +1,8 @@
 #include "kvstore/replica/leadership/peer_tracker.h"
 
+#include <algorithm>
+#include <utility>
+
 namespace troupe::replica {
 namespace {
 
@@ -9,6 +12,9 @@ constexpr uint64_t kMaxEntriesBehind = 64;
 constexpr size_t kMaxBytesBehind = 2 << 20;
 // So does one that has all but the entries of these last ticks, which a long link keeps in flight.
 constexpr size_t kMaxTicksBehind = 8;
+// 2.5 s. A follower waits longer than this before it drops its outdated data (catch_up_gate.h), so a replica without
+// data is never in sync.
+constexpr int kMaxStuckTicks = 50;
 // A node vouches this long for a silent replica, whose replies may be queued behind a lot of data. After that, another
 // leader may have a better connection.
 constexpr uint64_t kVouchedTicks = 60;
@@ -29,16 +35,22 @@ void PeerTracker::Tick(const raft::Raft& raft) {
   if (raft.role() != raft::Role::kLeader) return recent_ends_.clear();
   if (recent_ends_.size() > kMaxTicksBehind) recent_ends_.erase(recent_ends_.begin());
   recent_ends_.push_back(raft.log().last_index());
+  for (const auto& [id, progress] : raft.progress()) {
+    Peer& peer = peers_[id];
+    const bool stuck = std::exchange(peer.match, progress.match) == progress.match && progress.match < raft.commit();
+    peer.stuck_ticks = stuck ? std::min(peer.stuck_ticks + 1, kMaxStuckTicks) : 0;
+  }
 }
 
 void PeerTracker::OnWake(const raft::Raft& raft) {
   quiescent_ = false;
-  for (const auto& [peer, progress] : raft.progress()) last_messages_[peer] = ticks_;
+  for (const auto& [peer, progress] : raft.progress()) OnMessage(peer);
 }
 
 bool PeerTracker::SentWithin(raft::ReplicaId peer, uint64_t ticks) const {
-  const auto found = last_messages_.find(peer);
-  return found != last_messages_.end() && ticks_ - found->second <= ticks;
+  const auto found = peers_.find(peer);
+  return found != peers_.end() && found->second.last_message.has_value() &&
+         ticks_ - *found->second.last_message <= ticks;
 }
 
 bool PeerTracker::IsVouchedFor(raft::ReplicaId peer, Instant now) const {
@@ -50,13 +62,26 @@ bool PeerTracker::IsResponsive(raft::ReplicaId peer, Instant now) const {
   return SentWithin(peer, kResponsiveTicks) || IsVouchedFor(peer, now);
 }
 
-bool PeerTracker::IsCaughtUp(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const {
-  const auto found = raft.progress().find(peer);
-  if (found == raft.progress().end() || !IsResponsive(peer, now)) return false;
-  const raft::Progress& progress = found->second;
+bool PeerTracker::KeepsUp(const raft::Raft& raft, raft::ReplicaId id, raft::LogIndex match) const {
   // In a short log, even an empty replica lacks only a few entries.
-  if (progress.match == raft::LogIndex() || progress.state == raft::Progress::State::kSnapshot) return false;
-  return (!recent_ends_.empty() && progress.match >= recent_ends_.front()) || LacksLittle(raft, progress.match);
+  if (match == raft::LogIndex()) return false;
+  const auto peer = peers_.find(id);
+  if (peer != peers_.end() && peer->second.stuck_ticks == kMaxStuckTicks && peer->second.match == match) return false;
+  return (!recent_ends_.empty() && match >= recent_ends_.front()) || LacksLittle(raft, match);
+}
+
+FollowerSync PeerTracker::SyncOf(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const {
+  const auto found = raft.progress().find(peer);
+  if (found == raft.progress().end() || !IsResponsive(peer, now)) return FollowerSync::kSilent;
+  const raft::Progress& progress = found->second;
+  if (progress.state == raft::Progress::State::kSnapshot) return FollowerSync::kNeedsSnapshot;
+  const bool keeps_up = KeepsUp(raft, peer, progress.match);
+  // A replica that repairs its state sends nothing, but its node vouches for it, and its log may be complete.
+  if (keeps_up && !quiescent_ && SentWithin(peer, kResponsiveTicks)) return FollowerSync::kInSync;
+  // Raft does not know of a snapshot that the follower has asked for by itself, but the follower's node reports it.
+  const auto space = host_.beats == nullptr ? nullptr : host_.beats->SpaceOf(NodeOf(peer), now);
+  if (space != nullptr && space->HasTransferOf(shard_)) return FollowerSync::kNeedsSnapshot;
+  return keeps_up ? FollowerSync::kInSync : FollowerSync::kBehind;
 }
 
 Beats::DiskNews PeerTracker::NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const {
@@ -75,13 +100,13 @@ GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now) const {
     const auto progress = raft.progress().find(id);
     const bool lags =
         progress != raft.progress().end() && progress->second.match + kMaxEntriesBehind < raft.log().last_index();
-    const bool needs_snapshot =
-        progress != raft.progress().end() && progress->second.state == raft::Progress::State::kSnapshot;
+    const FollowerSync sync = self ? FollowerSync::kInSync : SyncOf(raft, id, now);
+    const bool needs_snapshot = sync == FollowerSync::kNeedsSnapshot;
     const auto space = needs_snapshot && host_.beats != nullptr ? host_.beats->SpaceOf(NodeOf(id), now) : nullptr;
     group.members.push_back({.id = id,
                              .voter = voter,
-                             .responsive = self || IsResponsive(id, now),
-                             .caught_up = self || IsCaughtUp(raft, id, now),
+                             .responsive = sync != FollowerSync::kSilent,
+                             .caught_up = sync == FollowerSync::kInSync,
                              .fit = IsFit(raft, id, now),
                              .lags = lags,
                              .needs_snapshot = needs_snapshot,
@@ -104,6 +129,14 @@ VoterSpace PeerTracker::Space(const raft::Raft& raft, Instant now) const {
     if (room == DiskRoom::kLost) ++space.with_lost_files;
     if (room == DiskRoom::kLost && voter == raft.options().id) space.leader_lost_files = true;
   }
+  // A new leader does not know its followers yet.
+  if (space.with_space == space.voters || recent_ends_.size() <= kMaxTicksBehind) return space;
+  // This is stricter than being in sync, because a burst of writes can use up a reserve within a second.
+  const raft::LogIndex overdue = std::min(recent_ends_.front(), raft.commit());
+  for (const auto& [id, progress] : raft.progress()) {
+    space.behind += progress.match < overdue && raft.configuration().IsVoter(id) &&
+                    NodeNews(raft, id, now).room == DiskRoom::kEnough;
+  }
   return space;
 }
 
@@ -111,7 +144,8 @@ std::vector<FollowerPosition> PeerTracker::Positions(const raft::Raft& raft, Ins
   std::vector<FollowerPosition> followers;
   followers.reserve(raft.progress().size());
   for (const auto& [peer, progress] : raft.progress()) {
-    followers.push_back({IsResponsive(peer, now), progress.state == raft::Progress::State::kSnapshot, progress.match});
+    const FollowerSync sync = SyncOf(raft, peer, now);
+    followers.push_back({sync != FollowerSync::kSilent, sync == FollowerSync::kNeedsSnapshot, progress.match});
   }
   return followers;
 }
@@ -123,7 +157,7 @@ std::vector<CopyState> PeerTracker::Report(const raft::Raft& raft, Instant now) 
   for (const auto& [peer, progress] : raft.progress()) {
     replicas.push_back({.node = NodeOf(peer),
                         .voter = raft.configuration().IsVoter(peer),
-                        .ready = stable && IsCaughtUp(raft, peer, now),
+                        .ready = stable && IsInSync(raft, peer, now),
                         .entries_behind = raft.log().last_index() - progress.match});
   }
   return replicas;

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "kvstore/raft/raft.h"
@@ -11,6 +12,14 @@
 #include "kvstore/replica/policies.h"
 
 namespace troupe::replica {
+
+// The one judgement of a follower, which `status`, moves, splits, the pacer and the choice of a successor all read.
+enum class FollowerSync : uint8_t {
+  kInSync,         // the shard could commit with it at once: it lacks few entries or only new ones, and takes entries
+  kBehind,         // it lacks more, or has stopped taking entries, as on a full or hung disk
+  kNeedsSnapshot,  // the leader's log no longer reaches back to it, or it has asked for a snapshot by itself
+  kSilent,
+};
 
 class PeerTracker {
  public:
@@ -21,7 +30,7 @@ class PeerTracker {
 
   void Tick(const raft::Raft& raft);
   uint64_t ticks() const { return ticks_; }
-  void OnMessage(raft::ReplicaId from) { last_messages_[from] = ticks_; }
+  void OnMessage(raft::ReplicaId from) { peers_[from].last_message = ticks_; }
   // While the shard is quiescent, a peer's silence means nothing.
   void OnQuiesce() { quiescent_ = true; }
   void OnWake(const raft::Raft& raft);
@@ -30,8 +39,11 @@ class PeerTracker {
   // Whether the heartbeats of the peer's node stand in for its own messages.
   bool IsVouchedFor(raft::ReplicaId peer, Instant now) const;
   bool IsResponsive(raft::ReplicaId peer, Instant now) const;
-  // MemberStatus explains these two.
-  bool IsCaughtUp(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const;
+  FollowerSync SyncOf(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const;
+  bool IsInSync(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const {
+    return SyncOf(raft, peer, now) == FollowerSync::kInSync;
+  }
+  // Whether the member's node should lead shards.
   bool IsFit(const raft::Raft& raft, raft::ReplicaId member, Instant now) const;
 
   // Only a leader may call these.
@@ -41,6 +53,14 @@ class PeerTracker {
   std::vector<CopyState> Report(const raft::Raft& raft, Instant now) const;
 
  private:
+  struct Peer {
+    std::optional<uint64_t> last_message;  // a tick
+    // Only a leader keeps these two.
+    raft::LogIndex match;  // at the last tick
+    int stuck_ticks = 0;   // how long it has lacked committed entries without taking any
+  };
+
+  bool KeepsUp(const raft::Raft& raft, raft::ReplicaId id, raft::LogIndex match) const;
   Beats::DiskNews NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const;
 
   const ShardId shard_;
@@ -48,7 +68,7 @@ class PeerTracker {
   uint64_t ticks_ = 0;
   bool quiescent_ = false;
   std::vector<raft::LogIndex> recent_ends_;  // a leader's last index at each of the latest ticks, the oldest first
-  std::map<raft::ReplicaId, uint64_t> last_messages_;  // the tick of each peer's last message
+  std::map<raft::ReplicaId, Peer> peers_;
 };
 
 }  // namespace troupe::replica

@@ -18,7 +18,10 @@ void BeatSender::Handle(SendBeat, Context& context) {
   for (uint32_t node : to_.others) {
     const std::optional<Directory::Holder> holder = cluster_.Find(NodeName(node));
     // Beats may be lost. An application node that has left stays in the map for a while.
-    if (holder.has_value() && !holder->left) (void)transport_.Send(holder->node.address, Lane::kBeats, beat);
+    if (!holder.has_value() || holder->left) continue;
+    const std::optional<LaneMeter::Counts> counts = transport_.CountsOf(holder->node.address);
+    const std::string receipt = counts.has_value() ? Beats::EncodeReceipt(counts->received) : "";
+    (void)transport_.Send(holder->node.address, Lane::kBeats, beat + receipt);
   }
 }
 

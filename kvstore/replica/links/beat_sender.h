@@ -1,4 +1,4 @@
-// Sends the beats of a node to the other nodes that hold copies (beats.h).
+// Sends the beats of a node to the other nodes (beats.h).
 #ifndef TROUPE_KVSTORE_REPLICA_LINKS_BEAT_SENDER_H_
 #define TROUPE_KVSTORE_REPLICA_LINKS_BEAT_SENDER_H_
 
@@ -9,8 +9,8 @@
 
 #include "actor/actor.h"
 #include "cluster/cluster.h"
-#include "cluster/transport/transport.h"
 #include "kvstore/replica/host/beats.h"
+#include "kvstore/replica/links/lane_meter.h"
 
 namespace troupe {
 
@@ -29,7 +29,7 @@ class BeatSender : public Actor<BeatSender> {
   static constexpr Duration kPeriod = absl::Milliseconds(150);
 
   // All of these must outlive the actor.
-  BeatSender(Cluster* cluster, Transport* transport, std::shared_ptr<Beats> beats)
+  BeatSender(Cluster* cluster, LaneMeter* transport, std::shared_ptr<Beats> beats)
       : cluster_(*cluster), transport_(*transport), beats_(std::move(beats)) {}
 
   void Started(Context& context) { context.Every(kPeriod, SendBeat{}); }
@@ -39,7 +39,7 @@ class BeatSender : public Actor<BeatSender> {
 
  private:
   Cluster& cluster_;
-  Transport& transport_;
+  LaneMeter& transport_;
   const std::shared_ptr<Beats> beats_;
   BeatTo to_;
 };

@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/replica/commands/requests.h"
-#include "kvstore/replica/disk_tasks.h"
 #include "kvstore/replica/links/raft_links.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/storage/rows.h"
@@ -27,6 +26,8 @@ constexpr size_t kMinImportBytes = 1 << 20;
 // shard's size, only another transfer can find that out.
 constexpr Duration kLearnedNeedLasts = absl::Minutes(1);
 constexpr Duration kUnreportedNeedLasts = absl::Minutes(30);
+// Ten minutes. By then the replica has caught up by log, or its leader is gone.
+constexpr int kTicksUntilUnfinishedIsDropped = 600;
 constexpr char kSnapshotDoesNotFit[] = "the Raft snapshot does not fit above the disk reserve";
 constexpr char kGone[] = "the other node is gone";
 
@@ -91,6 +92,15 @@ absl::StatusOr<FetchedState> WritePart(StateStore& states, StateId state, const 
 
 }  // namespace
 
+SnapshotFetcher::SnapshotFetcher(Cluster& cluster, Transport& transport, Disk disk, SnapshotLimits limits,
+                                 Random random)
+    : cluster_(cluster), transport_(transport), disk_(std::move(disk)), limits_(limits), random_(random) {
+  for (const auto& [shard, state] : disk_.logs.Unfinished()) unfinished_[shard] = {state, disk_.holds->Hold(state)};
+  // A state that has lost its name before it was held may be in the middle of being dropped.
+  std::map<ShardId, StateId> named = disk_.logs.Unfinished();
+  std::erase_if(unfinished_, [&named](const auto& each) { return named[each.first] != each.second.state; });
+}
+
 void SnapshotFetcher::Add(FetchState fetch, Reply<FetchedState> reply, Context& context) {
   waiting_.emplace_back(fetch, std::move(reply));
   BeginFetches(context);
@@ -105,7 +115,7 @@ void SnapshotFetcher::BeginFetches(Context& context) {
       reply(absl::UnavailableError(absl::StrCat("the address of node ", what.from, " is unknown")));
       continue;
     }
-    std::unique_ptr<SpaceReservation> space = Reserve(what, context);
+    std::unique_ptr<SpaceReservation> space = Reserve(what);
     if (space == nullptr) {
       reply(absl::ResourceExhaustedError(kSnapshotDoesNotFit));
       continue;
@@ -113,7 +123,7 @@ void SnapshotFetcher::BeginFetches(Context& context) {
     Fetch fetch{.what = what, .reply = std::move(reply), .peer = source->node.address, .space = std::move(space)};
     if (const auto unfinished = unfinished_.extract(what.shard); !unfinished.empty()) {
       fetch.resumes = true;
-      Fill(unfinished.mapped(), std::move(fetch), context);
+      Fill(unfinished.mapped().state, std::move(fetch), context);
       continue;
     }
     beginning_.insert(what.shard);
@@ -130,10 +140,10 @@ void SnapshotFetcher::BeginFetches(Context& context) {
   }
 }
 
-std::unique_ptr<SpaceReservation> SnapshotFetcher::Reserve(const FetchState& what, Context& context) {
+std::unique_ptr<SpaceReservation> SnapshotFetcher::Reserve(const FetchState& what) {
   SpaceClaim claim{.use = SpaceUse::kTransfer, .shard = what.shard, .bytes = PeakBytes(what.bytes)};
   // The map is small, and a full cluster needs it to add nodes.
-  if (what.shard == kMapShard) return disk_.space->ReserveRegardless(claim);
+  if (what.shard == kMapShard) return disk_.space->Reserve(claim, SpaceLimit::kNone);
   if (const auto learned = learned_needs_.find(what.shard); learned != learned_needs_.end()) {
     // A size that is reported now is better than one that was guessed without a report, as just after a start.
     if (learned->second.unreported && what.bytes > 0) {
@@ -142,22 +152,12 @@ std::unique_ptr<SpaceReservation> SnapshotFetcher::Reserve(const FetchState& wha
       claim.bytes = std::max(claim.bytes, learned->second.bytes);
     }
   }
-  const auto begun = unfinished_.find(what.shard);
-  std::unique_ptr<SpaceReservation> space =
-      disk_.space->Reserve(claim, begun == unfinished_.end() ? std::nullopt : std::optional(begun->second));
+  std::optional<StateId> begun;
+  if (const auto found = unfinished_.find(what.shard); found != unfinished_.end()) begun = found->second.state;
+  std::unique_ptr<SpaceReservation> space = disk_.space->Reserve(claim, SpaceLimit::kSpareSpace, begun);
   if (space != nullptr) return space;
-  DropUnfinished(what.shard, context);
-  return what.needed_for_quorum ? disk_.space->ReserveWithinReserve(claim) : nullptr;
-}
-
-void SnapshotFetcher::DropUnfinished(ShardId shard, Context& context) {
-  if (const auto state = unfinished_.extract(shard)) Discard(shard, state.mapped(), context);
-}
-
-void SnapshotFetcher::Discard(ShardId shard, StateId state, Context& context) {
-  // With a new number, the log no longer offers the dropped state to a transfer that resumes after a restart.
-  disk_.writer.TakeState(shard, [](StateId) {});
-  replica::DropState(disk_, state, context);
+  unfinished_.erase(what.shard);
+  return what.needed_for_quorum ? disk_.space->Reserve(claim, SpaceLimit::kUsableReserve) : nullptr;
 }
 
 // The shard's size may not have been reported. Without what was learned here, the same transfer would begin again.
@@ -167,12 +167,12 @@ void SnapshotFetcher::GiveUpForSpace(StateId state, Fetch& fetch, Context& conte
   learned_needs_[shard] = {.bytes = PeakBytes(disk_.space->SizeOf(state).bytes + fetch.part_bytes),
                            .until = context.Now() + (unreported ? kUnreportedNeedLasts : kLearnedNeedLasts),
                            .unreported = unreported};
-  Discard(shard, state, context);
   fetches_.extract(state).mapped().reply(absl::ResourceExhaustedError(kSnapshotDoesNotFit));
   BeginFetches(context);
 }
 
 void SnapshotFetcher::Fill(StateId state, Fetch fetch, Context& context) {
+  fetch.hold = disk_.holds->Hold(state);
   fetch.progress = context.Now();
   fetch.transfer = random_.Next();
   RequestPieces(state, fetches_[state] = std::move(fetch), context);
@@ -277,7 +277,7 @@ bool SnapshotFetcher::WriteOut(StateId state, Fetch& fetch, Context& context) {
     context.After(kRetryUntilMeasured, RetrySnapshotWrite{state});
     return true;
   }
-  auto write = [&states = disk_.states, state, part = fetch.part, import = fetch.import] {
+  auto write = [&states = disk_.states, state, hold = fetch.hold, part = fetch.part, import = fetch.import] {
     return WritePart(states, state, *part, import);
   };
   context.RunBlocking(std::move(write), [this, context, state](absl::StatusOr<FetchedState> fetched) mutable {
@@ -309,11 +309,12 @@ void SnapshotFetcher::End(StateId state, absl::StatusOr<FetchedState> outcome, C
   Fetch fetch = std::move(fetches_.extract(state).mapped());
   fetch.space = nullptr;  // the next fetch may need it
   if (outcome.ok()) {
+    outcome->hold = std::move(fetch.hold);
     learned_needs_.erase(fetch.what.shard);
     cluster_.health().events().Add({NodeEvent::Kind::kSnapshot, ReplicaName(fetch.what.shard, cluster_.self().name),
                                     absl::StrCat("has got its state from ", fetch.peer)});
   } else {
-    unfinished_[fetch.what.shard] = state;
+    unfinished_[fetch.what.shard] = {state, std::move(fetch.hold)};
   }
   fetch.reply(std::move(outcome));
   BeginFetches(context);
@@ -366,9 +367,9 @@ void SnapshotFetcher::Tick(Context& context) {
     disk_.space->Expect({.shard = shard, .bytes = need.bytes});
   }
   // Users' writes need the space more than a transfer that may never resume.
-  if (const std::optional<VolumeSpace> volumes = disk_.space->volumes(); volumes && volumes->spare_bytes < 0) {
-    while (!unfinished_.empty()) DropUnfinished(unfinished_.begin()->first, context);
-  }
+  if (disk_.space->volumes().value_or(VolumeSpace()).spare_bytes < 0) unfinished_.clear();
+  for (auto& [shard, unfinished] : unfinished_) ++unfinished.ticks;
+  std::erase_if(unfinished_, [](const auto& each) { return each.second.ticks > kTicksUntilUnfinishedIsDropped; });
   std::vector<StateId> stuck;
   for (auto& [state, fetch] : fetches_) {
     if (fetch.part != nullptr) continue;

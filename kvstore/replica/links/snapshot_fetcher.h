@@ -27,13 +27,7 @@ class SnapshotFetcher {
   using Context = ActorContext<Snapshots>;
   using Frame = PieceWindow::Frame;
 
-  SnapshotFetcher(Cluster& cluster, Transport& transport, Disk disk, SnapshotLimits limits, Random random)
-      : cluster_(cluster),
-        transport_(transport),
-        disk_(disk),
-        limits_(limits),
-        random_(random),
-        unfinished_(disk_.logs.Unfinished()) {}
+  SnapshotFetcher(Cluster& cluster, Transport& transport, Disk disk, SnapshotLimits limits, Random random);
 
   void Add(FetchState fetch, Reply<FetchedState> reply, Context& context);
   void Cancel(ShardId shard, Reply<void> reply, Context& context);
@@ -48,6 +42,7 @@ class SnapshotFetcher {
     Reply<FetchedState> reply;
     std::string peer;
     std::unique_ptr<SpaceReservation> space;
+    StateHold hold = nullptr;
     // Random, because state numbers start again when a node is wiped, and the sender may remember the old ones.
     uint64_t transfer = 0;
     PieceWindow window = {};
@@ -68,6 +63,13 @@ class SnapshotFetcher {
     bool lost = false;     // the other node is gone, so the fetch ends after this part
   };
 
+  // The state of a transfer that has ended early, in which the next one resumes.
+  struct Unfinished {
+    StateId state;
+    StateHold hold;
+    int ticks = 0;
+  };
+
   // What a transfer has turned out to need, if that was more than it had reserved.
   struct LearnedNeed {
     uint64_t bytes = 0;
@@ -77,9 +79,7 @@ class SnapshotFetcher {
 
   void BeginFetches(Context& context);
   // Null if the state does not fit.
-  std::unique_ptr<SpaceReservation> Reserve(const FetchState& what, Context& context);
-  void DropUnfinished(ShardId shard, Context& context);
-  void Discard(ShardId shard, StateId state, Context& context);
+  std::unique_ptr<SpaceReservation> Reserve(const FetchState& what);
   void GiveUpForSpace(StateId state, Fetch& fetch, Context& context);
   void Fill(StateId state, Fetch fetch, Context& context);
   // Gathers the pieces that have arrived, writes them when a part is complete, and requests more.
@@ -101,8 +101,8 @@ class SnapshotFetcher {
 
   std::multiset<ShardId> beginning_;  // the shards of the fetches that wait for a state number
   std::deque<std::pair<FetchState, Reply<FetchedState>>> waiting_;
-  std::map<StateId, Fetch> fetches_;       // by the state that they fill
-  std::map<ShardId, StateId> unfinished_;  // states of fetches that have ended before their time
+  std::map<StateId, Fetch> fetches_;  // by the state that they fill
+  std::map<ShardId, Unfinished> unfinished_;
   std::map<ShardId, Reply<void>> cancelling_;
   std::map<ShardId, LearnedNeed> learned_needs_;
 };

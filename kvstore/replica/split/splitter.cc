@@ -54,7 +54,7 @@ SpaceClaim Splitter::Claim() const {
 
 Future<ChildStates> Splitter::Reserve() {
   SpaceAccount& account = *host_.disk.space;
-  reserved_ = machine_.may_use_reserve() ? account.ReserveRegardless(Claim()) : account.Reserve(Claim());
+  reserved_ = account.Reserve(Claim(), machine_.may_use_reserve() ? SpaceLimit::kNone : SpaceLimit::kSpareSpace);
   return reserved_ == nullptr ? ResolvedFuture<ChildStates>(NoSpaceForCopy())
                               : host_.splits.reserve({.parent = shard_});
 }
@@ -156,7 +156,7 @@ void Splitter::Tick(raft::Raft& raft, Instant now) {
   for (const raft::ReplicaId voter : raft.configuration().voters) {
     if (voter == raft.options().id) continue;
     facts.followers.push_back(
-        {StatusOf(NodeOf(voter), now), peers_.IsResponsive(voter, now), peers_.IsCaughtUp(raft, voter, now)});
+        {StatusOf(NodeOf(voter), now), peers_.IsResponsive(voter, now), peers_.IsInSync(raft, voter, now)});
   }
   if (!gate_.ShouldSeal(facts, now)) return;
   // The children's clocks go on from the stamp.

@@ -199,7 +199,7 @@ void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, ClaimGuard c
 }
 
 WriteBytes ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged,
-                                  const WriteBytes& allowance) {
+                                  const WriteBytes& allowance, uint64_t disk_allowance) {
   paced_ = false;
   DropAbandonedWrites();
   if (raft.role() != raft::Role::kLeader) {
@@ -210,10 +210,15 @@ WriteBytes ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Ins
   WriteBytes used;
   HeldWrites held;
   size_t next = 0;
+  const auto used_bytes = [&used] { return static_cast<uint64_t>(used.ordinary + used.urgent); };
   while (next < waiting_.size() && !backlogged) {
+    const uint64_t disk_bytes_left = disk_allowance - std::min(disk_allowance, used_bytes());
+    // Urgent writes are small, and a lease must not expire while the disk is being measured.
+    if (disk_bytes_left == 0 && waiting_[next].precedence != Precedence::kUrgent) break;
+    const size_t max_bytes = std::min<uint64_t>(kMaxCommandBytes, disk_bytes_left);
     // The entry is charged to a copy, so that it costs no credit if Raft refuses it.
     WriteBytes with_entry = used;
-    const std::vector<Waiting*> entry = ChooseEntry(next, held, with_entry, allowance, now);
+    const std::vector<Waiting*> entry = ChooseEntry(next, held, with_entry, allowance, max_bytes, now);
     if (entry.empty()) break;
     const raft::Proposed proposed = ProposeEntry(raft, entry, clock, now);
     // Too much is uncommitted, or leadership is being transferred. The writes wait.
@@ -235,7 +240,8 @@ void ProposalQueue::DropAbandonedWrites() {
 }
 
 std::vector<ProposalQueue::Waiting*> ProposalQueue::ChooseEntry(size_t& next, HeldWrites& held, WriteBytes& used,
-                                                                const WriteBytes& allowance, Instant now) {
+                                                                const WriteBytes& allowance, size_t max_bytes,
+                                                                Instant now) {
   std::vector<Waiting*> entry;
   Cost sum;
   for (; next < waiting_.size(); ++next) {
@@ -256,7 +262,7 @@ std::vector<ProposalQueue::Waiting*> ProposalQueue::ChooseEntry(size_t& next, He
     }
     const bool full = sum.alone || sum.result_bytes >= kMaxCommandBytes || sum.loaded_bytes >= kFullLoadBytes;
     // The first write is always taken, or one that exceeds a limit by itself would never be proposed.
-    if (!entry.empty() && (cost.alone || full || sum.bytes + cost.bytes > kMaxCommandBytes)) break;
+    if (!entry.empty() && (cost.alone || full || sum.bytes + cost.bytes > max_bytes)) break;
     Charge(kind, cost.bytes, used, allowance);
     sum.bytes += cost.bytes;
     sum.loaded_bytes += cost.loaded_bytes;
@@ -360,6 +366,16 @@ bool ProposalQueue::DelaysRenewals(Instant now) const {
 void ProposalQueue::RejectWaiting(const absl::Status& error) {
   for (Waiting& waiting : std::exchange(waiting_, {})) waiting.reply(error);
   waiting_bytes_ = 0;
+}
+
+void ProposalQueue::RejectWithoutSpace(const VoterSpace& space) {
+  if (space.with_space == space.voters) return;
+  for (Waiting& waiting : waiting_) {
+    absl::Status admitted = CheckDiskSpace(shard_, waiting.write, space);
+    waiting.leaves = !admitted.ok();
+    if (waiting.leaves) waiting.reply(std::move(admitted));
+  }
+  RemoveLeavingWrites();
 }
 
 void ProposalQueue::RejectProposed(const absl::Status& error) {

@@ -34,6 +34,8 @@ class Tracer;
 
 namespace troupe::replica {
 
+struct VoterSpace;
+
 // What a request counts against the limit of a queue.
 size_t RequestBytes(const WriteKeys& request);
 
@@ -63,14 +65,15 @@ class ProposalQueue {
            bool may_overtake = false);
   bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), kOrdinaryLimitMultiple); }
   // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
-  // leader is known, they keep waiting. They also wait once their part of `allowance` is used up. Returns what was
-  // used.
+  // leader is known, they keep waiting. They also wait once their part of `allowance` is used up, or all of
+  // `disk_allowance` (SpaceAccount::AllowanceForProposals). Returns what was used of the former.
   WriteBytes Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged,
-                     const WriteBytes& allowance = WriteBytes::Unlimited());
+                     const WriteBytes& allowance = WriteBytes::Unlimited(), uint64_t disk_allowance = UINT64_MAX);
   // Replies to the proposals that these applied entries decide. `outcomes` has one element per entry and request.
   void Complete(const std::vector<raft::EntryPtr>& entries, const std::vector<std::vector<Outcomes>>& outcomes);
 
-  // These two affect only writes that are not proposed yet.
+  // These three affect only writes that are not proposed yet.
+  void RejectWithoutSpace(const VoterSpace& space);
   void RejectWaiting(const absl::Status& error);
   void RejectNearDeadline(Instant now);
   // Tells the callers of proposed writes that the outcome is unknown.
@@ -82,6 +85,7 @@ class ProposalQueue {
   bool paced() const { return paced_; }
   // Whether pacing has held a renewal of a lease, or a commit that renewals wait for, long enough to endanger it.
   bool DelaysRenewals(Instant now) const;
+  bool has_waiting() const { return !waiting_.empty(); }
   bool has_proposed() const { return !proposed_.empty(); }
   bool empty() const { return waiting_.empty() && proposed_.empty(); }
   void CheckInvariants() const;
@@ -115,7 +119,7 @@ class ProposalQueue {
     Cost cost;
     Precedence precedence = Precedence::kOrdinary;
     bool may_overtake = false;              // as given to Add
-    bool leaves = false;                    // Propose has taken its reply, and removes it before returning
+    bool leaves = false;                    // its reply is taken, and it is removed in the same call
     Instant held_since = Instant::Never();  // when pacing first held it back
 
     WriteClass write_class() const;
@@ -131,7 +135,7 @@ class ProposalQueue {
   // Returns the writes of the next entry, from `next` on, and charges them to `used`. Advances `next` past them and
   // past the writes that are held.
   std::vector<Waiting*> ChooseEntry(size_t& next, HeldWrites& held, WriteBytes& used, const WriteBytes& allowance,
-                                    Instant now);
+                                    size_t max_bytes, Instant now);
   raft::Proposed ProposeEntry(raft::Raft& raft, const std::vector<Waiting*>& entry, const ShardClock& clock,
                               Instant now) const;
   void MarkProposed(const std::vector<Waiting*>& entry, const raft::Proposed& proposed);

@@ -36,7 +36,7 @@ class MemoryNodeDisk {
       const MemoryDisk& content, Executor& executor, Random random, LogWriter::Exit exit,
       std::function<Duration()> slowest = [] { return absl::Milliseconds(2); });
 
-  Disk disk() { return {logs_, writer_, states_, writer_.exit(), space_}; }
+  Disk disk() { return {logs_, writer_, states_, writer_.exit(), space_, holds_, reads_}; }
   // The number of rounds that the log was written in.
   int rounds() const { return rounds_; }
 
@@ -76,6 +76,8 @@ class MemoryNodeDisk {
   int rounds_ = 0;
   LogWriter writer_;
   const std::shared_ptr<SpaceAccount> space_ = std::make_shared<SpaceAccount>();
+  const std::shared_ptr<StateHolds> holds_ = std::make_shared<StateHolds>();
+  const std::shared_ptr<ReadWatchdog> reads_ = std::make_shared<ReadWatchdog>();
 };
 
 }  // namespace troupe

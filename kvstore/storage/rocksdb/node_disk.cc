@@ -46,7 +46,8 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& op
                                                          LogWriter::Exit exit) {
   const auto guard = std::make_shared<FileGuard>(options.directory);
   for (const char* store : {"/log", "/state"}) GuardExistingTables(*guard, options.directory + store);
-  std::unique_ptr<rocksdb::Env> env = NewGuardedEnv(guard);
+  const auto reads = std::make_shared<ReadWatchdog>();
+  std::unique_ptr<rocksdb::Env> env = NewGuardedEnv(guard, reads);
   StoresOptions adjusted = options;
   adjusted.env = env.get();
   adjusted.pause_compaction = std::ranges::any_of(MeasureVolumes(options.directory), [](const Volume& volume) {
@@ -56,21 +57,23 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& op
   if (!stores.ok()) return stores.status();
   for (const char* store : {"/log", "/state"}) RemoveUnfinishedRewrites(options.directory + store);
   return std::unique_ptr<NodeDisk>(
-      new NodeDisk(options.directory, guard, std::move(env), *std::move(stores), executor, std::move(exit)));
+      new NodeDisk(options.directory, guard, reads, std::move(env), *std::move(stores), executor, std::move(exit)));
 }
 
-DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
+DiskRoom NodeDisk::Measure(const DiskReserve& reserve) {
   std::vector<Volume> volumes =
       MeasureVolumes(directory_, {.pending = stores_.logs->pending_bytes(), .stored = LiveTableBytes(*stores_.log_db)},
                      {.pending = stores_.states->pending_bytes(), .stored = LiveTableBytes(*stores_.state_db)});
   for (Volume& volume : volumes) volume.use.compacting = reclaiming_;
   const VolumeSpace space = AssessVolumes(volumes, reserve, rooms_);
   space_->SetVolumes(space);
-  {
-    MutexLock lock(mutex_);
-    report_.volumes = std::move(volumes);
-  }
-  const DiskRoom room = space.room;
+  MutexLock lock(mutex_);
+  report_.volumes = std::move(volumes);
+  return space.room;
+}
+
+DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
+  const DiskRoom room = Measure(reserve);
   if (!reclaiming_.exchange(true)) {
     reclaim_thread_.Run([this, room, reserve] {
       const absl::Status status = reclaimer_->Tick(room, reserve, space_->TakeDemand());
@@ -111,10 +114,11 @@ DiskReport NodeDisk::last_report() const {
   return report_;
 }
 
-NodeDisk::NodeDisk(std::string directory, std::shared_ptr<FileGuard> guard, std::unique_ptr<rocksdb::Env> env,
-                   Stores stores, Executor& executor, LogWriter::Exit exit)
+NodeDisk::NodeDisk(std::string directory, std::shared_ptr<FileGuard> guard, std::shared_ptr<ReadWatchdog> reads,
+                   std::unique_ptr<rocksdb::Env> env, Stores stores, Executor& executor, LogWriter::Exit exit)
     : directory_(std::move(directory)),
       guard_(std::move(guard)),
+      reads_(std::move(reads)),
       env_(std::move(env)),
       stores_(std::move(stores)),
       report_{.volumes = MeasureVolumes(directory_)},

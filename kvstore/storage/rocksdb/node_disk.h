@@ -50,8 +50,9 @@ class NodeDisk {
   // The copies must have ended. Finishes what the writer was given, and flushes the states.
   ~NodeDisk();
 
-  // Measures the volumes for the SpaceAccount, and returns the least room on any. May block; one thread at a time. To
-  // be called about once a second, since it also drives compaction on a nearly full disk (space_reclaimer.h).
+  // Measures the volumes for the SpaceAccount, and returns the least room on any. May block; one thread at a time.
+  DiskRoom Measure(const DiskReserve& reserve);
+  // Also drives compaction on a nearly full disk (space_reclaimer.h), so it is to be called about once a second.
   DiskRoom Look(const DiskReserve& reserve);
   // As FileGuard::Repair, but it also replaces a truncated write-ahead log. Look must not be called during it, nor
   // after it has failed: a flush or compaction that fails would end the process.
@@ -61,20 +62,27 @@ class NodeDisk {
 
   const std::shared_ptr<FileGuard>& guard() const { return guard_; }
   Disk disk() {
-    return {
-        .logs = *stores_.logs, .writer = *writer_, .states = *stores_.states, .exit = writer_->exit(), .space = space_};
+    return {.logs = *stores_.logs,
+            .writer = *writer_,
+            .states = *stores_.states,
+            .exit = writer_->exit(),
+            .space = space_,
+            .holds = holds_,
+            .reads = reads_};
   }
 
  private:
-  NodeDisk(std::string directory, std::shared_ptr<FileGuard> guard, std::unique_ptr<rocksdb::Env> env, Stores stores,
-           Executor& executor, LogWriter::Exit exit);
+  NodeDisk(std::string directory, std::shared_ptr<FileGuard> guard, std::shared_ptr<ReadWatchdog> reads,
+           std::unique_ptr<rocksdb::Env> env, Stores stores, Executor& executor, LogWriter::Exit exit);
 
   const std::string directory_;
   const std::shared_ptr<FileGuard> guard_;
+  const std::shared_ptr<ReadWatchdog> reads_;
   const std::unique_ptr<rocksdb::Env> env_;
   const Stores stores_;
   std::vector<DiskRoom> rooms_;  // by volume
   const std::shared_ptr<SpaceAccount> space_ = std::make_shared<SpaceAccount>();
+  const std::shared_ptr<StateHolds> holds_ = std::make_shared<StateHolds>();
   mutable Mutex mutex_;
   DiskReport report_ TROUPE_GUARDED_BY(mutex_);
   std::unique_ptr<WorkThread> thread_;

@@ -3,6 +3,8 @@
 #include <fcntl.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/listener.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -124,6 +126,35 @@ class DisplacedTable final : public rocksdb::FSRandomAccessFile {
   const FileHandle handle_;
 };
 
+// Shows the reads of a table to a watchdog.
+class WatchedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  WatchedTable(std::unique_ptr<rocksdb::FSRandomAccessFile> table, ReadWatchdog& watchdog)
+      : FSRandomAccessFileOwnerWrapper(std::move(table)), watchdog_(watchdog) {}
+
+  IOStatus Read(uint64_t offset, size_t length, const IOOptions& options, Slice* result, char* scratch,
+                IODebugContext* debug) const override {
+    const auto read = Watch();
+    return target()->Read(offset, length, options, result, scratch, debug);
+  }
+  IOStatus MultiRead(rocksdb::FSReadRequest* requests, size_t count, const IOOptions& options,
+                     IODebugContext* debug) override {
+    const auto read = Watch();
+    return target()->MultiRead(requests, count, options, debug);
+  }
+
+ private:
+  std::optional<ReadWatchdog::Read> Watch() const {
+    // On a busy machine, a thread with a low priority can wait for seconds in the middle of a read.
+    static thread_local const bool has_low_priority =
+        getpriority(PRIO_PROCESS, /*the calling thread*/ 0) > getpriority(PRIO_PROCESS, getpid());
+    if (has_low_priority) return std::nullopt;
+    return std::optional<ReadWatchdog::Read>(std::in_place, watchdog_);
+  }
+
+  ReadWatchdog& watchdog_;
+};
+
 class GuardedDirectory final : public rocksdb::FSDirectory {
  public:
   GuardedDirectory(HeldDirectories& directories, std::string path)
@@ -173,8 +204,8 @@ class Truncations {
 
 class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
  public:
-  explicit GuardedFileSystem(std::shared_ptr<FileGuard> guard)
-      : FileSystemWrapper(PrivateFilesEnv().GetFileSystem()), guard_(std::move(guard)) {}
+  GuardedFileSystem(std::shared_ptr<FileGuard> guard, std::shared_ptr<ReadWatchdog> reads)
+      : FileSystemWrapper(PrivateFilesEnv().GetFileSystem()), guard_(std::move(guard)), reads_(std::move(reads)) {}
 
   // Null for another kind of Env.
   static GuardedFileSystem* Of(rocksdb::Env& env) {
@@ -214,6 +245,7 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
     if (file->FindDamage(path).has_value() || !target()->NewRandomAccessFile(path, options, result, debug).ok()) {
       *result = std::make_unique<DisplacedTable>(FileHandle{path, file});
     }
+    *result = std::make_unique<WatchedTable>(std::move(*result), *reads_);
     return IOStatus::OK();
   }
   IOStatus NewDirectory(const std::string& path, const IOOptions&, std::unique_ptr<rocksdb::FSDirectory>* result,
@@ -247,6 +279,7 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
 
  private:
   const std::shared_ptr<FileGuard> guard_;
+  const std::shared_ptr<ReadWatchdog> reads_;
   Truncations truncations_;
 };
 
@@ -272,8 +305,8 @@ class TruncationListener final : public rocksdb::EventListener {
 
 }  // namespace
 
-std::unique_ptr<rocksdb::Env> NewGuardedEnv(std::shared_ptr<FileGuard> guard) {
-  return rocksdb::NewCompositeEnv(std::make_shared<GuardedFileSystem>(std::move(guard)));
+std::unique_ptr<rocksdb::Env> NewGuardedEnv(std::shared_ptr<FileGuard> guard, std::shared_ptr<ReadWatchdog> reads) {
+  return rocksdb::NewCompositeEnv(std::make_shared<GuardedFileSystem>(std::move(guard), std::move(reads)));
 }
 
 // RocksDB reports what cannot be read, and creates a missing directory.

@@ -10,10 +10,12 @@
 #include <string>
 
 #include "kvstore/directory/file_guard.h"
+#include "kvstore/storage/read_watchdog.h"
 
 namespace troupe {
 
-std::unique_ptr<rocksdb::Env> NewGuardedEnv(std::shared_ptr<FileGuard> guard);
+// `reads` sees the reads of tables.
+std::unique_ptr<rocksdb::Env> NewGuardedEnv(std::shared_ptr<FileGuard> guard, std::shared_ptr<ReadWatchdog> reads);
 
 // Call it before the store in `directory` is opened, which writes all its other files anew.
 void GuardExistingTables(FileGuard& guard, const std::string& directory);

@@ -444,7 +444,7 @@ absl::StatusOr<std::vector<StateId>> RocksDbStateStore::States() {
 absl::Status RocksDbStateStore::Drop(StateId state) {
   BatchWriter writer;
   DeleteState(state, writer);
-  // No caller retries, and the state would take space until the next start.
+  // A start does not retry, and neither does the drop of an outdated state.
   rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
   for (int retry = 0; written.IsIncomplete() && retry < kDropRetries; ++retry) {
     if (absl::Status writable = CheckWritable(); absl::IsDataLoss(writable)) return writable;

@@ -2,7 +2,7 @@
 // reclaim_policy.h decides when, compaction_plan.h decides what, and rocksdb_compactor.h does the work.
 //
 // Space comes back in three stages. A pass flushes and compacts the state store. The replicas then truncate their Raft
-// logs up to what was flushed (Store::LookAtDisk). The next pass compacts the log store, which also replaces its
+// logs up to what was flushed (Store::OnDiskMeasured). The next pass compacts the log store, which also replaces its
 // write-ahead log.
 //
 // On a disk with enough space, only the key ranges of erased replicas are compacted, those in which scans have

@@ -53,6 +53,14 @@ class Network:
         ip("rule add " + rule)
         self._rules.append(rule)
 
+    def drop_large_packets(self, number, inside):
+        """Silently drops the packets above 1,400 bytes that are sent to the host, as a misconfigured tunnel does."""
+        # A packet that still has to be segmented would pass any link.
+        ip(f"link set to{number} gso_max_segs 1")
+        ip("link set eth0 mtu 1400", inside)
+        # Otherwise new connections would agree on smaller packets.
+        ip(f"route change default via 10.0.{number}.1 advmss 1460", inside)
+
     def heal(self):
         while self._rules:
             ip("rule del " + self._rules.pop())

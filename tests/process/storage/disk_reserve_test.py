@@ -2,14 +2,14 @@
 
 import os
 import re
-import time
+from concurrent.futures import ThreadPoolExecutor
 
 import claims
 import grpc
 import node
 import scale_cluster
 from full_disk_test import FULL, SmallDisk
-from troupe.kv.v1 import kv_pb2
+from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2
 
 MIB = 1 << 20
 LARGE_DISK = os.path.join(node.RUNFILES, "tests/process/liblarge_disk.so")
@@ -39,16 +39,31 @@ class DiskReserveTest(scale_cluster.ScaleTest):
         self.troupe("status", "--wait=healthy")
         self.assertEqual(self.reserve(), 256 * MIB)
 
-        def is_refused(i):
-            # The node measures its disk once a second. A fast machine could write the whole reserve in that time.
-            time.sleep(0.02)
-            return self.refusal(b"%d" % i, os.urandom(1_000_000))
-
         # The tables on so large a disk are large too, and must still be compacted within the small reserve.
-        keys = next(i for i in range(512) if is_refused(i))
+        keys = next(i for i in range(512) if self.refusal(b"%d" % i, os.urandom(1_000_000)))
         for i in range(keys):
             self.n1.kv.Delete(kv_pb2.DeleteRequest(key=b"%d" % i), timeout=node.DEADLINE)
         node.wait_until("the space is back", lambda: self.disk.free() > 400 * MIB and not self.refusal(), deadline=60)
+
+    def test_a_burst_of_writes_with_their_history_is_rejected_in_time_and_deletes_work(self):
+        self.n1 = self.node()
+        self.disk = SmallDisk(self, self.n1.data_dir, size=256 * MIB)
+        self.n1.start("--disk-reserve=64MiB", tracer=self.disk.enter)
+        watches = coordination_pb2_grpc.WatchServiceStub(self.n1.channel)
+        watch = watches.Watch(coordination_pb2.WatchRequest(key=b"other", prefix=True), timeout=4 * node.DEADLINE)
+        self.addCleanup(watch.cancel)
+        next(watch)
+        value = os.urandom(500_000)
+
+        def write_until_refused(writer):
+            return next(i for i in range(512) if self.refusal(b"%d/%d" % (writer, i), value))
+
+        with ThreadPoolExecutor(8) as pool:
+            written = list(pool.map(write_until_refused, range(8)))
+        for writer, keys in enumerate(written):
+            for i in range(keys):
+                self.n1.kv.Delete(kv_pb2.DeleteRequest(key=b"%d/%d" % (writer, i)), timeout=node.DEADLINE)
+        node.wait_until("writes resume", lambda: not self.refusal(), deadline=60)
 
     def test_the_reserve_grows_with_the_data(self):
         self.start_on_large_disk(free=4096 * MIB)

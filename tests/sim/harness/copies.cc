@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 
@@ -64,6 +65,18 @@ std::string DifferenceOfCopies(const std::vector<const MemoryDisk*>& disks) {
                           first->applied->point.index.value(), ", revision ", first->applied->revision,
                           ", another with ", other->records.size(), " keys at index ",
                           other->applied->point.index.value(), ", revision ", other->applied->revision);
+    }
+  }
+  return "";
+}
+
+std::string StateWithoutOwner(const std::vector<const MemoryDisk*>& disks) {
+  for (size_t i = 0; i < disks.size(); ++i) {
+    std::set<StateId> named;
+    for (const auto& [shard, log] : disks[i]->logs->now().logs) named.insert(log.copy.state);
+    for (const auto& [shard, state] : disks[i]->logs->now().unfinished) named.insert(state);
+    for (const auto& [state, content] : disks[i]->states->now().states) {
+      if (!named.contains(state)) return absl::StrCat("state ", state.value(), " of disk ", i, " has no owner");
     }
   }
   return "";

@@ -20,6 +20,9 @@ bool SurvivesALostDisk(const Operation& write, const ShardMap& map, const std::v
 // What differs between the copies of the shards; empty if each shard has the same state everywhere.
 std::string DifferenceOfCopies(const std::vector<const MemoryDisk*>& disks);
 
+// Describes a state that its disk's log store does not name; empty if there is none. Only running work may have such.
+std::string StateWithoutOwner(const std::vector<const MemoryDisk*>& disks);
+
 }  // namespace troupe::sim
 
 #endif  // TROUPE_TESTS_SIM_HARNESS_COPIES_H_

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -37,6 +38,7 @@ class FiniteDisksTest : public testing::Test, protected FiniteCluster {
     ASSERT_TRUE(Form({900, 900, 150}));
     for (ShardId shard = 0; shard < kFoundingShards; ++shard) ASSERT_TRUE(Fill(shard, 40));
     RunFor(absl::Seconds(2));
+    ASSERT_TRUE(cluster.open_disk("n3").states.Flush().ok());
     cluster.Kill("n3");
   }
 };
@@ -100,6 +102,89 @@ TEST_F(FiniteDisksTest, AReplicaThatLacksAFewLargeEntriesIsNotInSync) {
   EXPECT_EQ(Placed().under_replicated_shards_size(), 1);
   Resize("n3", 90'000);
   EXPECT_TRUE(Eventually([&] { return Placed().balanced(); })) << Status();
+}
+
+TEST_F(FiniteDisksTest, AReplicaThatTakesNoEntriesIsNotInSync) {
+  cluster.max_log_bytes = 64 << 20;
+  StopANodeThatIsTight();
+  ASSERT_TRUE(Fill(0, 30));
+  Resize("n3", 110);
+  cluster.Start("n3");
+  ExpectStatus("an outdated replica of shard/0 waits for disk space");
+  EXPECT_THAT(Placed().under_replicated_shards(), testing::ElementsAre(0));
+  EXPECT_EQ(cluster.NodesMayFail("n1"), 0);
+}
+
+TEST_F(FiniteDisksTest, AFullNodeAppendsTheFewBytesThatItLacks) {
+  cluster.max_log_bytes = 64 << 20;
+  StopANodeThatIsTight();
+  RunFor(absl::Seconds(5));
+  for (ShardId shard = 0; shard < kFoundingShards; ++shard) ASSERT_TRUE(Write(shard, 99, /*deletes=*/true).ok());
+  Resize("n3", 115);
+  const StateId newest = cluster.disks_by_node().at("n3")->logs->now().highest_state;
+  cluster.Start("n3");
+  RunFor(absl::Seconds(30));
+  const auto shards = Call(node().cluster_service(), &ClusterService::GetShardMap, {}).value().shards();
+  for (const cluster::v1::Shard& shard : shards) EXPECT_EQ(shard.entries_behind(), 0);
+  EXPECT_EQ(cluster.disks_by_node().at("n3")->logs->now().highest_state, newest) << "no transfer has begun";
+}
+
+// Only one of the two snapshots fits, even without both outdated states.
+TEST_F(FiniteDisksTest, NoReplicaIsDroppedUnlessItsOwnSnapshotIsInstalled) {
+  StopANodeThatIsTight();
+  ASSERT_TRUE(Fill(0, 70));
+  ASSERT_TRUE(Fill(1, 70));
+  cluster.Start("n3");
+  RunFor(absl::Minutes(1));
+  for (ShardId shard = 0; shard < kFoundingShards; ++shard) EXPECT_GT(space.SizeOf("n3", shard).bytes, 39 * kKiB);
+}
+
+TEST_F(FiniteDisksTest, ABurstOfWritesIsRejectedBeforeItHasUsedUpTheReserve) {
+  ASSERT_TRUE(Form({100, 100, 100}));
+  EXPECT_GT(Burst(400), 0);
+  while (Burst(400) > 0) continue;
+  RunFor(absl::Seconds(2));
+  for (const char* name : {"n1", "n2", "n3"}) {
+    EXPECT_LT(space.SpareBytes(name), 0) << name;
+    EXPECT_GT(space.SpareBytes(name), -static_cast<int64_t>(kReserve / 2)) << name;
+  }
+  EXPECT_EQ(Write(0, 0, /*deletes=*/true), absl::OkStatus());
+}
+
+TEST_F(FiniteDisksTest, WritesDoNotUseUpTheReserveOfANodeThatTheQuorumNeeds) {
+  ASSERT_TRUE(Form({900, 20, 900}));
+  cluster.Kill("n3");
+  RunFor(absl::Seconds(5));
+  ASSERT_FALSE(Fill(0, 100));
+  EXPECT_THAT(Write(0, 100).message(), HasSubstr("1 of 3 replicas have reached their --disk-reserve, while others"));
+  EXPECT_EQ(Write(0, 0, /*deletes=*/true), absl::OkStatus());
+}
+
+// Each node finds the space for its own copy, but the three copies do not fit together.
+TEST(SharedVolumeTest, ASplitThatRanOutOfSpaceWaitsUntilThereIsMore) {
+  FiniteCluster finite(/*seed=*/1);
+  finite.cluster.snapshot_rate = 16 * FiniteCluster::kKiB;
+  ASSERT_TRUE(finite.Form({900, 900, 900}));
+  ASSERT_TRUE(finite.Fill(0, 80));
+  uint64_t volume = FiniteCluster::kReserve + (3 * 80 + 130) * FiniteCluster::kKiB;
+  const auto share_volume = [&] {
+    int64_t free = static_cast<int64_t>(volume);
+    std::map<std::string, int64_t> stored;
+    for (const auto& [name, capacity] : finite.cluster.disk_capacities) {
+      stored[name] = static_cast<int64_t>(capacity - FiniteCluster::kReserve) - finite.space.SpareBytes(name);
+      free -= stored[name];
+    }
+    for (auto& [name, capacity] : finite.cluster.disk_capacities) capacity = stored[name] + std::max<int64_t>(free, 0);
+    return false;
+  };
+  finite.RunUntil(absl::Seconds(2), share_volume);
+  ASSERT_TRUE(finite.SetShards(4).ok());
+  finite.RunUntil(absl::Seconds(90), share_volume);
+  EXPECT_EQ(finite.node().map().split_attempt, 1);
+  EXPECT_THAT(finite.Status(), HasSubstr("the split of shard 0 waits for disk space"));
+  volume *= 3;
+  finite.RunUntil(absl::Seconds(20), share_volume);
+  EXPECT_EQ(finite.node().map().shards(), 4);
 }
 
 TEST_F(FiniteDisksTest, AReplicaWithoutItsDataKeepsItsTermAndLogThroughACrash) {

@@ -85,6 +85,8 @@ class Trial {
     if (!AwaitHealth()) Blame("liveness", "the cluster does not recover");
     const auto equal = [this] { return DifferenceOfCopies(cluster_.disks()).empty(); };
     if (!cluster_.simulator().RunUntil(equal, kRecovery)) Blame("copies", DifferenceOfCopies(cluster_.disks()));
+    const auto swept = [this] { return StateWithoutOwner(cluster_.disks()).empty(); };
+    if (!cluster_.simulator().RunUntil(swept, kRecovery)) Blame("sweep", StateWithoutOwner(cluster_.disks()));
     CheckForLostStates();
     outcome_.trace_hash = cluster_.simulator().trace_hash();
     return outcome_;

@@ -106,13 +106,18 @@ class FiniteCluster {
     RunFor(absl::Milliseconds(200));
   }
 
-  // Writes 1 KiB, or deletes the key. A split spreads the keys of a founding shard over its children.
-  absl::Status Write(ShardId shard, uint64_t number, bool deletes = false) {
+  // A split spreads the keys of a founding shard over its children.
+  static std::string KeyOf(ShardId shard, uint64_t number) {
     std::string key = absl::StrCat("k", number, "-");
     const size_t prefix = key.size();
     for (int i = 0; ShardMap::Founding(kFoundingShards).ShardOf(key) != shard; ++i) {
       key = absl::StrCat(key.substr(0, prefix), i);
     }
+    return key;
+  }
+  // Writes 1 KiB, or deletes the key.
+  absl::Status Write(ShardId shard, uint64_t number, bool deletes = false) {
+    const std::string key = KeyOf(shard, number);
     std::optional<std::string> value;
     if (!deletes) value = absl::StrCat(++writes_, std::string(kKiB - 16, 'v'));
     std::optional<absl::Status> status;
@@ -132,6 +137,19 @@ class FiniteCluster {
       RunFor(absl::Milliseconds(50));
     }
     return true;
+  }
+  // Sends so many new values of 1 KiB at once, and returns how many were accepted.
+  int Burst(int writes) {
+    int answered = 0, accepted = 0;
+    for (int i = 0; i < writes; ++i) {
+      const WriteKeys write = OneWrite({absl::StrCat("burst", ++writes_), std::string(kKiB - 16, 'v')});
+      node().kv().router().Write(write, kCallTimeout).Then([&](const auto& outcome) {
+        ++answered;
+        accepted += outcome.ok();
+      });
+    }
+    RunUntil(absl::Minutes(1), [&] { return answered == writes; });
+    return accepted;
   }
   // The first key without its last acknowledged value, if any.
   std::string LostKey() {

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
 #include "gtest/gtest.h"
+#include "tests/sim/harness/copies.h"
 #include "tests/sim/replication/finite_cluster.h"
 #include "tools/test_seeds.h"
 
@@ -36,10 +37,14 @@ class RandomTrial : FiniteCluster {
         Write(shard, random_.Below(keys_[shard] * 3 / 2), /*deletes=*/random_.PerMille(150)).IgnoreError();
         RunFor(absl::Milliseconds(100));
       }
+      if (random_.PerMille(150)) Burst(1 + static_cast<int>(random_.Below(40)));
+      if (std::string wrong = CheckTolerance(); !wrong.empty()) return {space.finding(), std::move(wrong)};
     }
     if (!down_.empty()) cluster.Start(down_);
     std::string progress = CheckProgress();
+    if (progress.empty()) progress = CheckTolerance();
     if (progress.empty()) progress = CheckRecovery();
+    if (progress.empty()) progress = CheckSweep();
     if (progress.empty()) progress = moves.finding();
     if (const std::string key = progress.empty() ? LostKey() : ""; !key.empty()) progress = "lost: " + key;
     return {space.finding(), progress};
@@ -52,8 +57,10 @@ class RandomTrial : FiniteCluster {
     return 8 + data / 2 + random_.Below(data * 5 / 2);
   }
 
+  std::string AnyNodeButTheFirst() { return absl::StrCat("n", 2 + random_.Below(cluster.disk_capacities.size() - 1)); }
+
   void Disturb() {
-    const std::string other = absl::StrCat("n", 2 + random_.Below(cluster.disk_capacities.size() - 1));
+    const std::string other = AnyNodeButTheFirst();
     const auto shards = static_cast<uint32_t>(node().map().shards());
     const uint64_t choice = random_.Below(6);
     if (choice == 0 && cluster.disk_capacities.size() < 5) Add(AnyCapacity());
@@ -68,6 +75,33 @@ class RandomTrial : FiniteCluster {
     }
     cluster.Kill(down_ = other);
     if (choice == 3) Wipe(other);
+  }
+
+  bool AllShardsServe() {
+    const ShardMap map = node().map().shard_map();
+    return std::ranges::all_of(map.shards(), [&](ShardId shard) {
+      kv::v1::GetRequest request;
+      for (int i = 0; i == 0 || map.ShardOf(request.key()) != shard; ++i) request.set_key(absl::StrCat("absent", i));
+      return absl::IsNotFound(Call(node().kv(), &KvService::Get, request).status());
+    });
+  }
+
+  // Sometimes takes `status` at its word that a node may fail.
+  std::string CheckTolerance() {
+    if (!down_.empty() || !random_.PerMille(300)) return "";
+    const auto status = Call(node().cluster_service(), &ClusterService::GetStatus, {});
+    if (!status.ok() || status->nodes_may_fail() == 0) return "";
+    const std::string stopped = AnyNodeButTheFirst();
+    cluster.Kill(stopped);
+    const bool serves = Eventually([&] { return AllShardsServe(); }, absl::Seconds(5));
+    if (!serves) return absl::StrCat("a shard cannot do without ", stopped, "\n", Status());
+    cluster.Start(stopped);
+    return "";
+  }
+
+  std::string CheckSweep() {
+    Eventually([&] { return StateWithoutOwner(cluster.disks()).empty(); });
+    return StateWithoutOwner(cluster.disks());
   }
 
   // A node on which the shard would clearly fit, if its replica there is not in sync.

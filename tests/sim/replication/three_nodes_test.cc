@@ -96,6 +96,16 @@ TEST_F(ThreeNodesTest, AllThreeKilledComeBackWithEveryAnsweredWrite) {
   EXPECT_TRUE(cluster_.simulator().RunUntil([&] { return cluster_.Get("n2", "user:1") == "Ada"; }, absl::Seconds(2)));
 }
 
+TEST(LateClusterTest, ANodeThatHasWaitedForMinutesBecomesReady) {
+  SimCluster cluster(/*seed=*/1);
+  cluster.Start("n1");
+  cluster.Kill("n1");
+  cluster.Start("n2");
+  cluster.simulator().RunFor(absl::Minutes(2));
+  cluster.Start("n1");
+  EXPECT_TRUE(cluster.simulator().RunUntil([&] { return cluster.ready("n2"); }, absl::Seconds(30)));
+}
+
 TEST_F(ThreeNodesTest, LostDatagramsKillNobody) {
   cluster_.network().model().loss = 100;
   cluster_.simulator().RunFor(absl::Minutes(5));

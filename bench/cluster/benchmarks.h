@@ -21,6 +21,8 @@ absl::Status MeasureSets(const BenchRun& run);
 absl::Status MeasurePlanner(const BenchRun& run);
 // Reports the traffic, detection time and false positives of simulated SWIM clusters of three sizes.
 absl::Status MeasureSwim(const BenchRun& run);
+// Counts the frames that an idle application node sends, among few and among many real ones.
+absl::Status MeasureIdleTraffic(const BenchRun& run);
 
 inline absl::Status RunScaleBenchmark(const BenchRun& run) {
   return run.MeasureParts("scale",
@@ -30,7 +32,8 @@ inline absl::Status RunScaleBenchmark(const BenchRun& run) {
                            {"doubling", MeasureDoubling},
                            {"sets", MeasureSets},
                            {"planner", MeasurePlanner},
-                           {"swim", MeasureSwim}},
+                           {"swim", MeasureSwim},
+                           {"idle", MeasureIdleTraffic}},
                           run.config.runs);
 }
 

@@ -80,6 +80,11 @@ class ScaleSmokeTest(unittest.TestCase):
                                        for case in ("join", "worst") for call in ("plan", "reconcile")])
         self.assertGreater(min(values.values()), 0, values)
 
+    def test_idle(self) -> None:
+        values = self.measure("idle")
+        self.assertCountEqual(values, ["few.frames_per_s", "many.frames_per_s", "ratio"])
+        self.assertGreater(min(values.values()), 0, values)
+
     def test_the_swim_model_agrees_with_the_real_protocol(self):
         values = self.measure("swim")
         compared = ["idle.messages_per_s", "idle.bytes_per_s", "detection.p50_s"]

@@ -48,7 +48,7 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
                     kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000, kv3.keys_1m,
                     kv3.get_512, kv3.contention, kv3.values_10kb or kv3.beyond_memory;
                     remote: any of tell,ask_64,ask_1,stall;
-                    scale: any of resize,data,split,doubling,sets,planner,swim;
+                    scale: any of resize,data,split,doubling,sets,planner,swim,idle;
                     production: any of tls,memory; etcd: any of put,update,get,range,watch,list,resume,memory,auth;
                     virtual: any of ask,durable,hot,memory,failover,backlog,drain,status
 --peers=DIR         actors, remote, virtual: compare with the programs for other runtimes in DIR (./run bench compiles

@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/store/heartbeat_peers.h"
 
 namespace troupe {
 namespace {
@@ -38,31 +38,6 @@ SpawnOptions ShardOptions(LimitScale scale) {
           // The pauses alone keep the restarts under this limit: a shard is never given up while its node lives.
           .restart_limit = {.max_restarts = 1000, .within = absl::Seconds(60)},
           .restart_backoff = {.initial = absl::Milliseconds(100), .max = absl::Seconds(10)}};
-}
-
-bool IsApplicationNode(const ClusterMap& map, const ClusterMap::Node& node) {
-  return !node.storage && !map.HasReplicas(node);
-}
-
-// Two application nodes need only gossip. With heartbeats, each one's idle cost would grow with their number.
-bool ExchangeHeartbeats(const ClusterMap& map, const ClusterMap::Node& one, const ClusterMap::Node& other) {
-  return map.version < kFewerHeartbeatsVersion || !IsApplicationNode(map, one) || !IsApplicationNode(map, other);
-}
-
-// The nodes whose heartbeats `self` expects, and the removed ones.
-ClusterMap WatchedNodesOf(const ClusterMap& map, uint32_t self, const Cluster& cluster) {
-  const ClusterMap::Node* const own = map.Find(self);
-  ClusterMap watched;
-  for (const ClusterMap::Node& node : map.nodes) {
-    if (node.state != ClusterMap::NodeState::kRemoved && IsApplicationNode(map, node)) {
-      if (own != nullptr && !ExchangeHeartbeats(map, *own, node)) continue;
-      // An application node that has left stays in the map for a while.
-      const std::optional<Directory::Holder> holder = cluster.Find(NodeName(node.number));
-      if (!holder.has_value() || holder->left) continue;
-    }
-    watched.nodes.push_back(node);
-  }
-  return watched;
 }
 
 // Drops the addresses of nodes without replicas, such as those that were replaced.
@@ -426,12 +401,7 @@ void Store::Handle(CarryOutMap wanted, Context& context) {
   const ClusterMap::Node* self = wanted_.Find(around_.cluster.self().id);
   if (self == nullptr) return;
   TakeNumber(self->number, context);
-  BeatTo to{.self = self->number};
-  for (const ClusterMap::Node& node : wanted_.nodes) {
-    if (node.number == self->number || node.state == ClusterMap::NodeState::kRemoved) continue;
-    if (ExchangeHeartbeats(wanted_, *self, node)) to.others.push_back(node.number);
-  }
-  beat_sender_.Tell(std::move(to));
+  beat_sender_.Tell(BeatTo{.self = self->number, .others = HeartbeatReceiversOf(wanted_, *self)});
   fitness_.SetMap(WatchedNodesOf(wanted_, self->number, around_.cluster), self->number);
   FollowMap(context);
   for (const auto& [shard, replica] : replicas_) TellWanted(shard);

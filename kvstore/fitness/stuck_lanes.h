@@ -48,8 +48,8 @@ struct StuckLinks {
   bool to_blame = false;     // whether this node should therefore not lead
 };
 
-// Of a stuck link's two ends, the one with more stuck links is to blame, and both are if they have equally many.
-// Otherwise one node's bad interface would leave no node fit to lead. `own` is the result of StuckLaneDetector::Look.
+// Decides which end of a stuck link should not lead: the one that has more stuck links, or both in a tie. If both ends
+// always counted, one node's bad interface would leave no node fit to lead. `own` is what StuckLaneDetector has found.
 StuckLinks JudgeStuckLinks(uint32_t self, const std::set<uint32_t>& own,
                            const std::map<uint32_t, Beats::Hearing>& hearings);
 

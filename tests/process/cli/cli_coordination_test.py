@@ -5,6 +5,7 @@ import os
 import re
 import shlex
 import signal
+import socket
 import subprocess
 
 import claims
@@ -152,6 +153,12 @@ class LockTest(CliJobsTest):
         self.assertEqual(self.cli("--endpoint=" + other.address, "get", "only"), "true\n")
         self.cli("get", "only", code=NO)
 
+    def test_a_lock_has_the_value_that_its_holder_gives(self):
+        for name, value, held in ("a", "nightly run", 'held by "nightly run" with lease'), ("b", "", "held by lease"):
+            holder = self.start("lock", name, "--value=" + value, "-o", "json").await_lines(1)
+            self.assertEqual(self.objects("get", holder.objects()[0]["key"])[0]["value"], value)
+            self.cli("lock", name, "--wait=0", code=NOT_ACQUIRED, says=held)
+
     def test_waiters_get_the_lock_in_order_and_may_give_up(self):
         holder = self.start("lock", "l", "--ttl=1h").await_lines(1)
         waiters = [
@@ -160,8 +167,9 @@ class LockTest(CliJobsTest):
             ).await_note(f"{place} ahead")
             for place in range(1, 5)
         ]
+        held = f'held by "{socket.gethostname()}:{holder.process.pid}" with lease'
         for wait in ("0", "1ms", "100ms"):
-            self.cli("lock", "l", "--wait=" + wait, "--", "touch", "order", code=NOT_ACQUIRED, says="held by lease")
+            self.cli("lock", "l", "--wait=" + wait, "--", "touch", "order", code=NOT_ACQUIRED, says=held)
         self.assertEqual(waiters.pop(1).stop(), INTERRUPTED)
         self.assertFalse((self.path / "order").exists())
         self.assertEqual(holder.stop(signal.SIGTERM), 128 + signal.SIGTERM)

@@ -37,7 +37,8 @@ constexpr absl::Duration kObserveWait = absl::Seconds(1);
 // What lock and elect were asked for.
 struct LockClaim {
   std::string name;
-  std::optional<std::string> value;  // a candidate's
+  std::string value;
+  bool is_election = false;
   std::vector<std::string> command;
   absl::Duration ttl = kDefaultLockTtl;
   absl::Duration wait = absl::InfiniteDuration();
@@ -75,6 +76,13 @@ absl::StatusOr<LockClaim> ParseLockClaim(const Invocation& invocation, size_t fi
     claim.wait = *wait;
   }
   return claim;
+}
+
+// Tells an operator which process to look for.
+std::string HostAndProcessId() {
+  char host[256] = "localhost";
+  gethostname(host, sizeof(host) - 1);
+  return absl::StrCat(host, ":", getpid());
 }
 
 void PrintLockHolder(Printer& print, const LockApi::Entry& entry, bool with_value) {
@@ -146,7 +154,7 @@ class LockRun {
   }
 
   absl::StatusOr<LockApi::Entry> Acquire(uint64_t lease, const std::stop_token& cancel) {
-    const std::string value = claim_.value.value_or("");
+    const std::string& value = claim_.value;
     if (claim_.wait == absl::ZeroDuration()) {
       const absl::StatusOr<LockApi::Attempt> attempt = api_.locks().TryLock(claim_.name, lease, value, timeout_);
       if (!attempt.ok()) return attempt.status();
@@ -165,7 +173,7 @@ class LockRun {
   }
 
   ExitCode Hold(const HeldLock& lock, const LeaseKeeper& keeper) {
-    if (!lock.must_stop()) PrintLockHolder(print_, lock.entry(), claim_.value.has_value());
+    if (!lock.must_stop()) PrintLockHolder(print_, lock.entry(), claim_.is_election);
     while (!trap_.stop().stop_requested()) {
       if (lock.must_stop()) return Lost(absl::StrCat("lost ", Subject(), ": ", lock.WhyLost()));
       keeper.AwaitLoss(kLockCheckInterval).IgnoreError();
@@ -221,7 +229,7 @@ class LockRun {
   }
 
   std::string Subject() const {
-    return (claim_.value.has_value() ? "the leadership of " : "the lock ") + Quoted(claim_.name, kMaxShownValueBytes);
+    return (claim_.is_election ? "the leadership of " : "the lock ") + Quoted(claim_.name, kMaxShownValueBytes);
   }
 
   std::string HeldBy() const {
@@ -289,15 +297,18 @@ constexpr Flag kLockWaitFlag = {"--wait", "TIME",
 static ExitCode RunLock(CommandCall call) {
   absl::StatusOr<LockClaim> claim = ParseLockClaim(call.invocation, 1);
   if (!claim.ok()) return UsageError(call, claim.status().message());
+  claim->value = call.invocation.Has("--value") ? call.invocation.ValuesOf("--value").back() : HostAndProcessId();
   return LockRun(call, *std::move(claim)).Run();
 }
 
 Command DefineLock() {
   return {.name = "lock",
           .run = RunLock,
-          .usage = "NAME [--ttl=TIME] [--wait=TIME] [-- COMMAND...]",
+          .usage = "NAME [--FLAG...] [-- COMMAND...]",
           .arguments = {kLockNameArgument, kLockCommandArgument},
-          .flags = {kLockTtlFlag, kLockWaitFlag},
+          .flags = {kLockTtlFlag,
+                    kLockWaitFlag,
+                    {"--value", "TEXT", "what waiters and the console show as the holder (default HOST:PID)"}},
           .summary = "run a command under a lock, or hold the lock until Ctrl-C",
           .details =
               "Waiters get the lock in the order of their arrival.\n\n"
@@ -320,6 +331,7 @@ static ExitCode RunElect(CommandCall call) {
   auto [value, code] = ValueOf(call, call.invocation.arguments[1]);
   if (code != ExitCode::kDone) return code;
   claim->value = std::move(value);
+  claim->is_election = true;
   return LockRun(call, *std::move(claim)).Run();
 }
 

@@ -30,6 +30,8 @@
 namespace troupe {
 namespace {
 
+constexpr Duration kUsualBootstrapWait = absl::Seconds(10);
+
 // The shares of the stop timeout: for other nodes to take over, for calls in flight, for the actors' hooks, and for
 // leaving gossip. Mailboxes are drained in what the first two leave unused.
 constexpr double kHandOverShare = 0.3;
@@ -225,9 +227,16 @@ absl::StatusOr<bool> NodeRuntime::Elect(DataDir& directory) {
   };
   const std::string retry = "try again in a moment";
   absl::Status logged = report("it is polling the nodes in --join", retry);
+  bool warned = false;
   const auto waiting = [&](const std::string& cause, const std::string& remedy) {
     const absl::Status error = report(cause, remedy);
-    LOG_IF(WARNING, error.message() != logged.message()) << error.message();
+    const bool is_news = error.message() != logged.message();
+    // The nodes of a new cluster never start at the same moment, so only a long wait is worth a warning.
+    if (executor_.Now() - waiting_since_ < kUsualBootstrapWait) {
+      LOG_IF(INFO, is_news) << error.message();
+    } else {
+      LOG_IF(WARNING, !std::exchange(warned, true) || is_news) << error.message();
+    }
     logged = error;
     return CheckJoinTimeout(error);
   };

@@ -39,6 +39,15 @@ class BootstrapTest(node.NodeTest):
         (cluster_id,) = {status["cluster_id"] for status in statuses}
         return cluster_id
 
+    def test_a_new_node_warns_only_of_a_long_wait_and_converts_nothing(self):
+        addresses = [node.lasting_address() for _ in range(3)]
+        n1 = self.launch(self.node("n1"), addresses[0], addresses, "--shards=4")
+        n1.await_log(r"(?m)^W.* waiting to create or join a cluster: no answer from")
+        self.assertRegex(n1.log(), r"\AI.* waiting to create or join a cluster: no answer from")
+        others = [self.launch(self.node(f"n{i + 1}"), addresses[i], addresses, "--shards=4") for i in (1, 2)]
+        self.one_cluster([n1, *others])
+        self.assertNotIn("converted", n1.log())
+
     def test_one_cluster_forms_and_survives_restarts_and_a_wipe(self):
         addresses = [node.lasting_address() for _ in range(4)]
         n1, n2, n3, extra = members = [self.node(f"n{i}") for i in range(1, 5)]

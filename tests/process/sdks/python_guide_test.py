@@ -106,11 +106,7 @@ class PythonGuideTest(node.NodeTest):
     def test_the_readme_transfers_money(self) -> None:
         (code,) = python_blocks("README.md")
         self.assert_prints_its_comments(code)
-        # A second run, which then waits for both deposits. A transfer of nothing returns the balance.
-        self.output_of(code + """
-    while client.actor("account", "alan").ask("transfer", {"to": "account:ada", "amount": 0}) != 160:
-        pass
-""")
+        self.assertEqual(self.output_of(code), ["40", "160"])
 
     def test_the_programs_of_getting_started_print_what_the_page_says(self) -> None:
         keys, cart = python_blocks("docs/getting-started.md")

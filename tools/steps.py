@@ -122,8 +122,8 @@ GATE = [
         Step("peers", actions.build_neighbours, "test quick go", idle=True),
         Step("mixed", actions.mixed_cluster, "test go partitions", after="peers"),
         Step("etcd", actions.etcd, "test go partitions etcd"),
-        Step("console", process_tests("console", "console_data", "console_orders", "prometheus", "etcd_import"),
-             "test looks"),
+        Step("console", process_tests("console", "console_changes", "console_data", "console_orders", "console_reading",
+                                      "prometheus", "etcd_import"), "test looks"),
     ),
     *gate_step(
         "sanitizers",

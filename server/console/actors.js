@@ -1,6 +1,7 @@
 // The Runtime view, with each node's supervision tree: who waits for what, who has failed, and why.
-import {ask, counted, h, number, quiet, show} from './dom.js';
-import {PACE, poll} from './listing.js';
+import {counted, field, h, number, quiet, searchForm, show} from './dom.js';
+import {PACE, loader} from './load.js';
+import {api} from './request.js';
 
 function label(actor) {
   return actor.name || `${actor.type} #${actor.id}`;
@@ -41,33 +42,23 @@ function nodeTree({node, actors: roots}, wanted) {
 }
 
 export function actors(place) {
-  const search = h('input', {id: 'search', type: 'search', autocomplete: 'off'});
+  const search = field('search', {type: 'search'});
+  let tree;
   const trees = h('div', {id: 'trees'});
+  const draw = (read) => {
+    tree = read;
+    const wanted = search.value.trim().toLowerCase();
+    show(trees, tree && [tree.nodes.map((node) => nodeTree(node, wanted)),
+      tree.unreachable_nodes.map((node) => h('section', null, h('h2', null, node), h('p', {class: 'bad'}, 'unreachable'))),
+      tree.truncated && quiet('The list is truncated. Use troupe tree to see all actors.')]);
+  };
+  search.oninput = () => {
+    // A new filter decides afresh what is open.
+    trees.replaceChildren();
+    draw(tree);
+  };
   place.append(h('section', null, h('h2', null, 'Runtime'),
     quiet('The actors that each node is made of, and the named actors of C++ applications. Virtual actors are under ',
       h('a', {href: '#virtual'}, 'Actors'), '.'),
-    h('form', {role: 'search', onsubmit: (event) => event.preventDefault()},
-      h('label', null, 'Filter by name, type or failure', search))), trees);
-  let tree = null;
-  const draw = () => {
-    if (tree === null) return;
-    const wanted = search.value.trim().toLowerCase();
-    show(trees, [
-      ...tree.nodes.map((node) => nodeTree(node, wanted)),
-      ...tree.unreachable_nodes.map((node) => h('section', null, h('h2', null, node), h('p', {class: 'bad'}, 'unreachable'))),
-      tree.truncated && h('p', {class: 'quiet'}, 'The list is truncated. Use troupe tree to see all actors.'),
-    ]);
-  };
-  search.addEventListener('input', () => {
-    // A new filter decides afresh what is open.
-    trees.replaceChildren();
-    draw();
-  });
-  const refresh = poll(place, PACE, () => ask('/api/v1/tree'), (read) => {
-    tree = read;
-    draw();
-  });
-  return (topic) => {
-    if (topic === undefined) refresh();
-  };
+    searchForm('Filter by name, type or failure', search, () => {}), loader(PACE, () => api('tree'), draw, place).element), trees);
 }

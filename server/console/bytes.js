@@ -8,16 +8,18 @@ const BYTES = {n: 10, t: 9, r: 13, 0: 0, '\\': 92, '"': 34, "'": 39};
 const BIDI_CONTROLS = /[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/;
 const SPECIAL = new RegExp(String.raw`[\n\t\r\\]|${BIDI_CONTROLS.source}`, 'g');
 
-export const reordersText = (text) => BIDI_CONTROLS.test(text);
+// Whether a page shows the text as it is. A carriage return can be seen only as a part of a line end.
+export const isLegible = (text) => !BIDI_CONTROLS.test(text) && !/\r(?!\n)/.test(text);
+export const sameBytes = (a, b) => a.length === b.length && a.every((byte, i) => byte === b[i]);
 
 const hexOf = (bytes) => Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
 export const fromBase64 = (text) => Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
 
-// The text that the bytes are in UTF-8; null if they are none, or if a text field would change it.
+// The text that the bytes are in UTF-8; null if they are none, or have control characters other than tabs and line ends.
 export function asText(bytes) {
   try {
     const text = new TextDecoder('utf-8', {fatal: true, ignoreBOM: true}).decode(bytes);
-    return /[\u0000-\u0008\u000b-\u001f\u007f]/.test(text) ? null : text;
+    return /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/.test(text) ? null : text;
   } catch {
     return null;
   }
@@ -53,6 +55,4 @@ export function unescaped(text) {
   return out.slice(0, size);
 }
 
-// The path of a key, whatever its bytes are. A key in the path itself would not do: browsers take .. out of it.
-export const keyPath = (bytes) => `/v1/kv/?key=${inUrl(bytes)}`;
 export const inUrl = (bytes) => Array.from(bytes, (byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');

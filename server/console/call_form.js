@@ -1,71 +1,96 @@
 // A form that asks or tells one actor, through POST /v1/actors.
-import {button, h, href, jsonBlock, millis, show, statusLine, tell} from './dom.js';
+import {act} from './action.js';
+import {button, field, h, href, millis, show, statusLine} from './dom.js';
+import {guardDraft, mayDiscard} from './draft.js';
+import {STORED_PACE, loader} from './load.js';
+import {isInDoubt, request} from './request.js';
+import {jsonBlock} from './value.js';
 
 const randomHex = (size) => Array.from(crypto.getRandomValues(new Uint8Array(size)), (byte) => byte.toString(16).padStart(2, '0')).join('');
 
-// Returns the element, and `offer`, which takes the type's messages. `called` is called after each call. With `traced`,
-// the outcome links to the call's trace.
-export function callForm(actor, traced, called) {
-  const offered = h('div', {class: 'chips', role: 'group', 'aria-label': 'Messages of this type'});
-  const message = h('input', {id: 'message', required: true, autocomplete: 'off', spellcheck: 'false'});
-  const key = h('input', {id: 'idempotency-key', autocomplete: 'off', spellcheck: 'false'});
+// The idempotency keys that the console has chosen, for the calls whose outcome is not known. Such a call keeps its key
+// when the user repeats it. A first attempt needs one too, because a browser repeats a request whose connection breaks.
+const chosenKeys = new Map();
+
+async function deliver(path, body, headers, typedKey) {
+  const post = (key) => request(path, {method: 'POST', body,
+    // A header is made of bytes.
+    headers: {...headers, ...(key && {'Idempotency-Key': `"${String.fromCharCode(...new TextEncoder().encode(key))}"`})}});
+  if (typedKey) return post(typedKey);
+  const call = `${path} ${body}`;
+  if (!chosenKeys.has(call)) chosenKeys.set(call, `console-${randomHex(16)}`);
+  try {
+    // An actor that is not durable refuses every key.
+    const response = await post(chosenKeys.get(call)).catch((error) =>
+      (error.reason === 'MALFORMED' && error.delivery === 'NOT_DELIVERED' ? post('') : Promise.reject(error)));
+    chosenKeys.delete(call);
+    return response;
+  } catch (error) {
+    if (error.delivery === 'DELIVERED') chosenKeys.delete(call);
+    throw error;
+  }
+}
+
+function failureText(error) {
+  const text = error.unanswered ? `${error.message}; the message may have been delivered` : `${error.code ?? error.status}: ${error.message}`;
+  return isInDoubt(error) ? `${text}. A durable actor applies it only once if you send it again unchanged.` : text;
+}
+
+// `readMessages` resolves with the messages of the actor's type. With `traced`, the outcome links to the call's trace.
+export function callForm(actor, traced, readMessages) {
+  const message = field('message', {required: true});
+  const key = field('idempotency-key');
   // The text is sent as it was typed, so no number loses a digit.
   const argument = h('textarea', {id: 'argument', rows: 3, spellcheck: 'false'});
   const outcome = statusLine('outcome');
   const reply = h('div', {id: 'reply'});
+  let spent = '';  // the argument that was last sent, or filled in by a button
 
-  let busy = false;
-  async function call(event) {
-    event.preventDefault();
-    if (busy) return;
-    busy = true;
-    const tells = event.submitter?.id === 'tell';
+  async function call(tells) {
     const trace = randomHex(16);
     const toTrace = traced ? [' ', h('a', {href: href('trace', trace)}, 'Trace')] : [];
-    tell(outcome, 'Sending…');
-    reply.replaceChildren();
+    const path = `/v1/actors/${encodeURIComponent(actor)}/${encodeURIComponent(message.value.trim())}?tell=${tells}`;
+    const headers = {'Content-Type': 'application/json', ...(traced && {traceparent: `00-${trace}-${randomHex(8)}-01`})};
+    const began = performance.now();
+    spent = argument.value;
+    show(reply);
     try {
-      const headers = {'Content-Type': 'application/json'};
-      if (traced) headers.traceparent = `00-${trace}-${randomHex(8)}-01`;
-      // A header is made of bytes.
-      if (key.value) headers['Idempotency-Key'] = `"${String.fromCharCode(...new TextEncoder().encode(key.value))}"`;
-      const began = performance.now();
-      const response = await fetch(`/v1/actors/${encodeURIComponent(actor)}/${encodeURIComponent(message.value.trim())}?tell=${tells}`,
-        {method: 'POST', headers, body: argument.value.trim()});
-      const text = await response.text();
-      if (response.ok) {
-        tell(outcome, tells ? 'The message is in the mailbox.' : `Replied in ${millis(performance.now() - began)}.`, 'good', ...toTrace);
-        if (!tells) reply.append(jsonBlock(text));
-      } else {
-        const {code, error} = response.headers.get('Content-Type') === 'application/json' ? JSON.parse(text) : {code: response.status, error: text};
-        tell(outcome, `${code}: ${error}`, 'bad', ...toTrace);
-      }
+      const response = await deliver(path, spent.trim(), headers, key.value);
+      if (tells) return ['The message is in the mailbox.', 'good', ...toTrace];
+      show(reply, jsonBlock(response.text(), 'reply'));
+      // A user who has left the page sees only this text.
+      const excerpt = element.isConnected ? '' : ` ${response.text().replace(/^(.{200}).+/s, '$1…')}`;
+      return [`Replied in ${millis(performance.now() - began)}.${excerpt}`, 'good', ...toTrace];
     } catch (error) {
-      tell(outcome, `${error.message}; the message may have been delivered`, 'bad');
+      spent = '';
+      return [failureText(error), 'bad', ...toTrace];
     }
-    busy = false;
-    called();
   }
 
-  offered.addEventListener('click', ({target: {dataset}}) => {
-    if (!dataset.message) return;
-    message.value = dataset.message;
-    argument.value = dataset.template;
-    argument.focus();
-  });
-  function offer(messages) {
+  function offer(messages = []) {
     const lastPart = (name) => name.split('.').pop();
     const isUnique = (name) => messages.filter((each) => lastPart(each.name) === lastPart(name)).length === 1;
-    show(offered, messages.map(({name, json_template: template}) => {
+    return h('div', {class: 'chips', role: 'group', 'aria-label': 'Messages of this type'}, messages.map(({name, json_template: template}) => {
       const shortest = template !== 'null' && isUnique(name) ? lastPart(name) : name;
-      return button(shortest, {class: 'mono', 'data-message': shortest, 'data-template': template === 'null' ? '' : template});
+      return button(shortest, {class: 'mono', async onclick() {
+        if (!(await mayDiscard(element))) return;
+        message.value = shortest;
+        argument.value = spent = template === 'null' ? '' : template;
+        argument.focus();
+      }});
     }));
   }
-  const element = h('section', {id: 'call'}, h('h2', null, 'Call'), offered,
-    h('form', {onsubmit: call}, h('label', null, 'Message', message), h('label', null, 'Idempotency key (optional)', key),
+
+  const onsubmit = (event) => {
+    event.preventDefault();
+    act(outcome, {subject: actor, doing: 'Sending…'}, () => call(event.submitter?.id === 'tell'));
+  };
+  const element = h('section', {id: 'call'}, h('h2', null, 'Call'), loader(STORED_PACE, readMessages, offer).element,
+    h('form', {onsubmit}, h('label', null, 'Message', message), h('label', null, 'Idempotency key (optional)', key),
       h('label', {class: 'whole'}, 'Argument as JSON (optional)', argument),
       h('button', {type: 'submit', class: 'main', id: 'ask', title: 'Wait for the reply'}, 'Ask'),
       h('button', {type: 'submit', id: 'tell', title: 'Only put the message into the mailbox'}, 'Tell')),
     outcome, reply);
-  return {element, offer};
+  guardDraft(element, () => actor, () => argument.value !== '' && argument.value !== spent);
+  return element;
 }

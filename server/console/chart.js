@@ -15,14 +15,15 @@ function roundUp(value) {
   return [1, 2, 4, 10].map((step) => step * power).find((step) => step >= value);
 }
 
-// Each of `series` has a `name`, the `points` of history.js, and perhaps a `color`. The axis reaches at least `least`.
-export function chart(title, width, series, format, least) {
+// Each of `series` has a `name`, the `points` of history.js, and perhaps a `color`. The axis ends at a round number
+// of `unit`s, which is at least `least`.
+export function chart(title, width, series, format, least, unit = 1) {
   const all = series.flatMap(({points}) => points);
   const now = Math.max(0, ...all.map(([time]) => time));
   const known = now - Math.min(now, ...all.map(([time]) => time));
   const minutes = [2, 5, 10, 20, 30].find((each) => each * MINUTE >= known) ?? 60;
   const shown = ([time]) => now - time <= minutes * MINUTE;
-  const most = roundUp(Math.max(least, ...all.filter(shown).map(([, value]) => value)));
+  const most = unit * roundUp(Math.max(least, ...all.filter(shown).map(([, value]) => value / unit)));
   const x = (time) => width - 2 - ((width - 2 - LEFT) * (now - time)) / (minutes * MINUTE);
   const y = (value) => TOP + (HEIGHT - TOP - BOTTOM) * (1 - value / most);
   const grid = [0, most / 2, most].map((value) => [

@@ -1,27 +1,31 @@
 // The console: one page after the other in the same place, each drawn anew when the cluster has news.
 //
-// A page is a function that takes its place in the document and returns another, which is called without a topic whenever
-// the page is shown, and with each topic that has changed (store.js) while it is. What was typed there stays. The address
-// of a page is #NAME, #NAME/ARGUMENT or #NAME/ARGUMENT?PARAMETERS.
+// A page is a function that fills its place in the document, with loaders (load.js) for what it reads. It may return a
+// function, which is called without a topic whenever the page is shown, and with each topic that has changed (store.js)
+// while it is. What was typed on a page stays. The address of a page is #NAME, #NAME/ARGUMENT or
+// #NAME/ARGUMENT?PARAMETERS.
 //
-// Read next: store.js, dom.js, listing.js, locks.js as an example of a page, server/http/routes.h.
+// Read next: locks.js as an example of a page, and what all pages share: dom.js, load.js, action.js, draft.js, value.js.
 import {actors} from './actors.js';
 import {config} from './config.js';
-import {h} from './dom.js';
+import {h, showDialog, submit} from './dom.js';
+import {forgetDrafts, mayDiscard} from './draft.js';
 import {events} from './events.js';
 import {showHealth} from './health.js';
 import {keys} from './keys.js';
 import {keyspace} from './keyspace.js';
 import {keyspaces} from './keyspaces.js';
+import {refreshIn} from './load.js';
 import {lease, leases, locks} from './locks.js';
 import {members} from './members.js';
 import {messaging} from './messaging.js';
 import {overview} from './overview.js';
 import {placement} from './placement.js';
-import {canMonitor, identify, logOut, watch} from './session.js';
+import {request} from './request.js';
+import {canMonitor, identify, watch} from './session.js';
 import {shards} from './shards.js';
 import {statePool} from './state_pool.js';
-import {follow, store} from './store.js';
+import {follow} from './store.js';
 import {topic as durableTopic} from './topic.js';
 import {trace, traces} from './traces.js';
 import {virtual} from './virtual.js';
@@ -64,33 +68,32 @@ const theme = document.getElementById('theme');
 const made = {};
 let update = () => {};
 
-let sessionError = '';
-function showOffline() {
-  const offline = document.getElementById('offline');
-  offline.textContent = sessionError || store.offline;
-  offline.hidden = !offline.textContent;
-}
-function reportSessionError(text) {
-  sessionError = text;
-  showOffline();
-}
-
-const user = await identify(reportSessionError);
+const user = await identify();
 
 function notPermitted(place) {
   place.append(h('section', {class: 'denied'}, h('h2', null, 'Not permitted'),
     h('p', null, `This view needs the monitor permission, which user ${user.user} does not have. An administrator can grant it with `,
       h('code', null, `troupe auth user grant ${user.user} --role=monitor`), '.')));
-  return () => {};
 }
 
 function showUser() {
   if (user.authenticated_by === 'none') return;
   Object.assign(document.getElementById('user'), {textContent: user.user, title: `Authenticated by ${user.authenticated_by}`, hidden: false});
   // A client certificate is the browser's choice, which a page cannot undo.
-  Object.assign(document.getElementById('logout'), {hidden: user.authenticated_by !== 'token',
-    onclick: () => logOut().catch((error) => reportSessionError(`Logout failed: ${error.message}.`))});
-  watch(user, reportSessionError);
+  Object.assign(document.getElementById('logout'), {hidden: user.authenticated_by !== 'token', onclick: leave});
+  watch(user);
+}
+
+async function leave() {
+  const places = Object.values(made).map(({place}) => place);
+  for (const place of places) if (!(await mayDiscard(place))) return;
+  try {
+    await request('/logout', {method: 'POST'});
+    places.forEach(forgetDrafts);
+    location.replace('/login?out');
+  } catch (error) {
+    showDialog(null, h('p', {class: 'bad'}, `You are still logged in. ${error.message}.`), h('form', {method: 'dialog'}, submit('Close')));
+  }
 }
 
 // A question mark belongs to the argument unless one of the page's parameters follows, since a key may contain one.
@@ -122,19 +125,29 @@ function showLinks(name) {
     h('a', {href: `#${each}`, 'aria-current': each === name && 'page'}, PAGES[each].tab)));
 }
 
-function go() {
+async function go() {
+  const {hash} = location;
   const [name, argument, query] = readAddress();
   const page = PAGES[name];
-  document.title = `${page.about ? argument : page.tab ?? page.group} · Troupe`;
   document.querySelector('dialog')?.close();
+  const old = made[name];
+  if (old && page.about && (old.argument !== argument || old.query !== query)) {
+    const allowed = await mayDiscard(old.place);
+    if (location.hash !== hash) return;
+    if (!allowed) return location.replace(old.hash);
+    forgetDrafts(old.place);
+    delete made[name];
+  }
+  document.title = `${page.about ? argument : page.tab ?? page.group} · Troupe`;
   showLinks(name);
-  if (!made[name] || (page.about && (made[name].argument !== argument || made[name].query !== query))) {
+  if (!made[name]) {
     const place = h('div', {id: name});
     const make = page.granted || canMonitor(user) ? page.make : notPermitted;
-    made[name] = {place, argument, query, update: make(place, user, argument, new URLSearchParams(query))};
+    made[name] = {place, hash, argument, query, update: make(place, user, argument, new URLSearchParams(query)) ?? (() => {})};
   }
   if (!made[name].place.isConnected) main.replaceChildren(made[name].place);
   update = made[name].update;
+  refreshIn(main);
   update(undefined, argument, new URLSearchParams(query));
 }
 
@@ -177,7 +190,6 @@ showUser();
 go();
 if (canMonitor(user)) {
   follow((topic) => {
-    showOffline();
     showHealth(document.getElementById('health'));
     update(topic);
   });

@@ -5,7 +5,7 @@ const SVG = 'http://www.w3.org/2000/svg';
 function fill(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes ?? {})) {
     if (value === undefined || value === null || value === false) continue;
-    if (name.startsWith('on')) element.addEventListener(name.slice(2), value);
+    if (name.startsWith('on')) element[name] = value;
     else element.setAttribute(name, value === true ? '' : value);
   }
   element.append(...children.flat(Infinity).filter((child) => child !== undefined && child !== null && child !== false));
@@ -16,9 +16,13 @@ function fill(element, attributes, children) {
 export const h = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
 export const svg = (tag, attributes, ...children) => fill(document.createElementNS(SVG, tag), attributes, children);
 
+// The user or action.js sets these, so an update leaves them alone.
+const KEPT = ['open', 'style', 'disabled'];
+const idOf = (node) => node.dataset?.id;
+
 // Makes `old` look like `next`, and touches only what differs: the focus, a selection, and what the user has opened or
-// closed stay. Elements keep the listeners with which they were made, so a listener may rely only on attributes.
-export function patch(old, next) {
+// closed stay. An element with a `data-id` is never reused for another ID, so a click cannot hit what has replaced it.
+function patch(old, next) {
   if (old.nodeType !== next.nodeType || old.nodeName !== next.nodeName) {
     old.replaceWith(next);
     return;
@@ -28,15 +32,21 @@ export function patch(old, next) {
     return;
   }
   for (const {name} of [...old.attributes]) {
-    if (!next.hasAttribute(name) && name !== 'open' && name !== 'style') old.removeAttribute(name);
+    if (!next.hasAttribute(name) && !KEPT.includes(name)) old.removeAttribute(name);
   }
   for (const {name, value} of next.attributes) {
     if (name !== 'open' && old.getAttribute(name) !== value) old.setAttribute(name, value);
   }
-  const before = [...old.childNodes];
+  old.onclick = next.onclick;
   const after = [...next.childNodes];
-  after.forEach((child, i) => (i < before.length ? patch(before[i], child) : old.append(child)));
-  before.slice(after.length).forEach((child) => child.remove());
+  const ids = new Set(after.map(idOf));
+  const before = [...old.childNodes].filter((child) => ids.has(idOf(child)) || child.remove());
+  let matched = 0;
+  for (const child of after) {
+    if (matched < before.length && idOf(before[matched]) === idOf(child)) patch(before[matched++], child);
+    else old.insertBefore(child, before[matched] ?? null);
+  }
+  before.slice(matched).forEach((child) => child.remove());
 }
 
 // Shows these elements in a place that may show earlier ones already.
@@ -58,7 +68,12 @@ export function table(headings, rows) {
 }
 
 export const quiet = (...text) => h('p', {class: 'quiet'}, text);
-export const mono = (text) => h('span', {class: 'mono'}, text);
+// A name, with a mark for each space that could not be seen or counted: at its edges, beside another, or of an unusual kind.
+export const named = (text) => text.split(/(^ +| +$| {2,}|[^\S ])/).map((part, i) =>
+  (i % 2 === 0 ? part || null : [...part].map((space) => h('span', {class: 'space'}, space))));
+export const mono = (text) => h('span', {class: 'mono'}, named(text));
+export const code = (text) => h('code', null, named(text));
+export const field = (id, attributes) => h('input', {id, autocomplete: 'off', spellcheck: 'false', ...attributes});
 export const button = (text, attributes) => h('button', {type: 'button', ...attributes}, text);
 export const unreachable = (nodes) => nodes.length > 0 && h('p', {class: 'bad'}, `Unreachable: ${nodes.join(', ')}`);
 // Takes pairs of a name and a value.
@@ -70,10 +85,25 @@ export function href(page, argument, parameters = {}) {
   const query = String(new URLSearchParams(parameters));
   return `#${page}/${encodeURIComponent(argument)}${query && `?${query}`}`.replace(/%2F|%3A/g, decodeURIComponent);
 }
-export const link = (page, argument, text = argument) => h('a', {class: 'mono', href: href(page, argument)}, text);
+export const link = (page, argument, text = argument) => h('a', {class: 'mono', href: href(page, argument)}, named(text));
 // Takes the links to the pages above this one, and then its title.
 export const heading = (...parts) => h('div', {class: 'heading'},
-  parts.slice(0, -1).map((part) => [part, h('span', {'aria-hidden': 'true'}, '›')]), h('h2', {class: 'mono'}, parts.at(-1)));
+  parts.slice(0, -1).map((part) => [part, h('span', {'aria-hidden': 'true'}, '›')]), h('h2', {class: 'mono'}, named(parts.at(-1))));
+
+// A form that leads to another address. `address` makes that of the field's text and the button, or returns nothing.
+export function searchForm(label, input, address, ...buttons) {
+  const onsubmit = (event) => {
+    event.preventDefault();
+    const target = address(input.value, event.submitter);
+    if (target) location.hash = target;
+  };
+  return h('form', {role: 'search', class: 'filter', onsubmit}, h('label', null, label, input), buttons);
+}
+export const submit = (text, attributes) => h('button', {type: 'submit', ...attributes}, text);
+
+// The line below a page of rows. `targets` maps the text of each link to its address, or to a false value for no link.
+export const pager = (summary, targets) => h('p', {class: 'bar pager'}, h('span', {class: 'quiet'}, summary),
+  Object.entries(targets).map(([text, address]) => Boolean(address) && h('a', {href: address}, text)));
 
 // A line for the outcome of an action, which `tell` fills.
 export const statusLine = (id) => h('p', {class: 'answer', id, role: 'status'});
@@ -82,16 +112,14 @@ export function tell(line, text, kind = '', ...more) {
   line.replaceChildren(text, ...more);
 }
 
-// Asks before an action that cannot be undone. Resolves with whether the user has chosen `verb`.
-export function confirmed(verb, ...what) {
-  const dialog = h('dialog', {'aria-labelledby': 'question'}, h('p', {id: 'question'}, `${verb} `, what, '? This cannot be undone.'),
-    h('div', {class: 'bar'}, button('Cancel', {onclick: () => dialog.close()}),
-      button(verb, {class: 'danger', id: `${verb.toLowerCase()}-now`, onclick: () => dialog.close(verb)})));
+// Resolves with the value with which the dialog is closed.
+export function showDialog(attributes, ...content) {
+  const dialog = h('dialog', attributes, content);
   document.body.append(dialog);
   dialog.showModal();
   return new Promise((resolve) => dialog.addEventListener('close', () => {
     dialog.remove();
-    resolve(dialog.returnValue === verb);
+    resolve(dialog.returnValue);
   }));
 }
 
@@ -114,13 +142,11 @@ export const bytes = (count) => scaled(count, 1000, ['bytes', 'kB', 'MB', 'GB', 
 export const bytesOrDash = (count) => (Number(count) > 0 ? bytes(count) : '–');
 const binaryBytes = (count) => scaled(count, 1024, ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']);
 
+// Whether a configured limit is a round number in units such as MiB.
+export const isBinary = (limit) => limit > 0 && (limit % 2 ** 20 === 0 || (limit % 1024 === 0 && limit % 1000 !== 0));
 // Formats a configured limit, or an amount beside it, in the kind of unit in which the limit is a round number. So a
 // user who has set 512MiB reads 512 MiB, and one who has set 2GB reads 2 GB.
-export function bytesInUnitsOf(limit, count = limit) {
-  const size = Number(limit);
-  const binary = size > 0 && (size % 2 ** 20 === 0 || (size % 1024 === 0 && size % 1000 !== 0));
-  return binary ? binaryBytes(count) : bytes(count);
-}
+export const bytesInUnitsOf = (limit, count = limit) => (isBinary(limit) ? binaryBytes(count) : bytes(count));
 
 // Takes seconds, or the text that a protobuf Duration is in JSON: "12.5s".
 export function span(time) {
@@ -134,31 +160,10 @@ export function span(time) {
 
 export const clock = (time) => new Date(time).toLocaleTimeString('en-GB', {hour12: false});
 export const dateTime = (ms) => h('time', null, new Date(Number(ms)).toLocaleString('sv'));
-// Takes milliseconds, and leaves out the parts that are zero.
-export const period = (ms) => (ms % 1000 === 0 ? span(ms / 1000).replace(/ 0 \w+$/, '') : `${number(ms)} ms`);
 
-// Indents JSON, and keeps the digits of its numbers. A browser that cannot do both gets the text as it is.
-export function indented(json) {
-  if (!JSON.rawJSON) return json;
-  try {
-    const keep = (key, value, {source}) => (typeof value === 'number' ? JSON.rawJSON(source) : value);
-    return JSON.stringify(JSON.parse(json, keep), null, 2);
-  } catch {
-    return json;
-  }
-}
-
-const MAX_CHARACTERS = 20000;
-export const cut = (text) => (text.length > MAX_CHARACTERS ? `${text.slice(0, MAX_CHARACTERS)}…` : text);
-export const jsonBlock = (json) => h('pre', {class: 'mono', tabindex: 0}, cut(indented(json)));
-
-// The answer of the node's API. An error is the sentence that the node sent, with the HTTP code as its `status`.
-export async function ask(path, options) {
-  const response = await fetch(path, options);
-  const isJson = response.headers.get('Content-Type') === 'application/json';
-  const answer = isJson ? await response.json() : (await response.text()).trim();
-  if (!response.ok) throw Object.assign(new Error(isJson ? answer.error : answer), {status: response.status});
-  return answer;
-}
-
-export const api = (route, parameters = {}, options = {}) => ask(`/api/v1/${route}?${new URLSearchParams(parameters)}`, options);
+const UNITS = {d: 86_400_000, h: 3_600_000, min: 60_000, s: 1000, ms: 1};
+// Takes milliseconds, and rounds nothing off.
+export const period = (ms) => Object.entries(UNITS).map(([unit, size], i, all) => `${Math.floor((ms % (all[i - 1]?.[1] ?? Infinity)) / size)} ${unit}`)
+  .filter((part) => !part.startsWith('0')).join(' ') || '0 s';
+// The milliseconds of a time as the CLI takes it, such as 1h30m.
+export const parsePeriod = (text) => [...text.matchAll(/(\d+)([a-z]+)/g)].reduce((ms, [, count, unit]) => ms + count * (UNITS[unit] ?? UNITS.min), 0);

@@ -1,10 +1,9 @@
 // What has happened, the latest first. Routine events that follow each other are folded into one row.
-import {button, counted, dateTime, h, quiet, show, table} from './dom.js';
+import {button, counted, dateTime, h, quiet, show, table, unreachable} from './dom.js';
 import {idOf, store} from './store.js';
 
 const SHOWN = 300;
 const KINDS = {
-  EVENT_KIND_MEMBER: 'membership',
   EVENT_KIND_PROBLEM_BEGAN: 'problems',
   EVENT_KIND_PROBLEM_ENDED: 'problems',
   EVENT_KIND_ACTOR_FAILED: 'actor failures',
@@ -15,6 +14,8 @@ const KINDS = {
   EVENT_KIND_SNAPSHOT: 'replicas and snapshots',
   EVENT_KIND_PLACEMENT: 'moves and placement',
 };
+// A node's death and its return are the beginning and the end of a problem.
+export const isMembership = ({kind, subject}) => kind === 'EVENT_KIND_MEMBER' || (KINDS[kind] === 'problems' && subject.startsWith('node '));
 const BAD = ['EVENT_KIND_PROBLEM_BEGAN', 'EVENT_KIND_ACTOR_FAILED'];
 
 // What a healthy cluster does by itself, in the singular and the plural.
@@ -61,16 +62,18 @@ function runRows(run, opened) {
 
 export function events(place) {
   const kind = h('select', {id: 'kind'}, h('option', {value: ''}, 'all events'),
-    [...new Set(Object.values(KINDS))].map((name) => h('option', null, name)));
+    ['membership', ...new Set(Object.values(KINDS))].map((name) => h('option', null, name)));
   const list = h('div');
   place.append(h('section', null, h('h2', null, 'Events'),
     h('form', {class: 'filter', onsubmit: (event) => event.preventDefault()}, h('label', null, 'Show', kind)), list));
   const opened = new Set();
+  const isChosen = (event) => (kind.value === 'membership' ? isMembership(event) : KINDS[event.kind] === kind.value);
   const draw = () => {
     const latest = store.events.toReversed();
-    const rows = kind.value ? latest.filter((event) => KINDS[event.kind] === kind.value).slice(0, SHOWN).map(eventRow)
+    const rows = kind.value ? latest.filter(isChosen).slice(0, SHOWN).map(eventRow)
       : runsOf(latest).slice(0, SHOWN).flatMap((run) => runRows(run, opened));
-    show(list, rows.length > 0 ? table(['Time', 'Node', 'Subject', 'Event'], rows) : quiet('No such events.'));
+    show(list, rows.length > 0 ? table(['Time', 'Node', 'Subject', 'Event'], rows) : quiet('No such events.'),
+      unreachable(store.nodes?.nodes.filter(({error}) => error).map(({name}) => name) ?? []));
   };
   kind.addEventListener('change', draw);
   list.addEventListener('click', ({target: {dataset: {run}}}) => {

@@ -37,6 +37,7 @@ const findings = (id, kind, list) => list.length > 0 && h('ul', {class: kind, id
   h('li', null, h('strong', null, withTypeLink(summary)), remedy && h('div', {class: 'quiet'}, withCode(`Remedy: ${remedy}.`)))));
 
 export function healthReport(status) {
+  if (store.offline) return h('p', {class: 'sentence', id: 'sentence'}, h('strong', null, 'Unknown. '), 'This node does not answer.');
   const [words, kind] = verdict(status);
   return [
     h('p', {class: 'sentence', id: 'sentence'},

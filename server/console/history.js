@@ -1,5 +1,5 @@
 // The load of the last hour. Each node remembers its own, in periods that end at the same moments on all of them.
-import {api} from './dom.js';
+import {api} from './request.js';
 
 export const PERIOD = 10_000;
 const HOUR = 3_600_000;

@@ -1,146 +1,112 @@
-// Reads, writes and deletes one key. A write says which version it changes, so nobody's work is overwritten unseen.
-import {asText, escaped, inUrl, keyPath, unescaped} from './bytes.js';
-import {button, confirmed, h, span, statusLine, tell} from './dom.js';
+// The form that edits, creates or deletes one key. It never changes what the user has typed.
+import {act} from './action.js';
+import {escaped, sameBytes, unescaped} from './bytes.js';
+import {button, code, dateTime, field, h, parsePeriod, quiet, show, statusLine, tell} from './dom.js';
+import {guardDraft} from './draft.js';
+import {deleteKey, saveKey} from './stored_key.js';
+import {valueBar, valueBlock} from './value.js';
+import {valueField} from './value_field.js';
 
 const CHANGES = {PUT: 'was changed', DELETE: 'was deleted', EXPIRE: 'expired'};
 
-const versionIn = (tag) => tag.replaceAll('"', '');
+const facts = ({version, end, lease}) =>
+  `Version ${version}${end ? `, expires at ${dateTime(end).textContent}` : ''}${lease ? ', attached to a lease' : ''}.`;
+// A field cannot mark a space at its edge.
+const fieldText = (key) => escaped(key).replace(/^ | $/g, '\\x20');
 
-// The parameter with which a key keeps its lease or its TTL.
-function lifetime(lease, end) {
-  if (lease) return `&lease=${lease}`;
-  return end ? `&ttl=${Math.max(1, end - Date.now())}ms` : '';
-}
+// `base` is the key's state, as in stored_key.js. Without one the key is new, and `key` is only the beginning of its name.
+// `created` and `deleted` are called with the key, and `reload` must open it again. The result's `noteChange` takes a watch event.
+export function keyEditor(key, base, {created, deleted, reload}) {
+  const result = statusLine('result');
+  const outdated = statusLine('outdated');
+  const name = field('key', {required: true, value: fieldText(key), oninput: () => show(conflict)});
+  const ttl = field('ttl', {pattern: '(\\d+(ms|s|m|h|d))+', title: 'A time such as 90s, 1h30m or 7d'});
+  const value = valueField(base?.value ?? new Uint8Array(), (text) => tell(result, text, 'bad'));
+  const [title, buttons, details, conflict] = [h('h2'), h('span', {class: 'bar'}), h('div'), h('div', {id: 'conflict'})];
+  const doubts = [];  // see saveKey
+  const isNameUnchanged = () => name.value === fieldText(key);
 
-// The value as text, or with escapes. `bytes` throws a sentence if it cannot be read, and `fail` gets such a sentence.
-function valueField(initial, fail) {
-  const text = asText(initial);
-  const area = h('textarea', {id: 'value', spellcheck: 'false'});
-  const raw = h('input', {type: 'checkbox', id: 'escapes', checked: text === null, disabled: text === null});
-  const read = (withEscapes) => (withEscapes ? unescaped(area.value) : new TextEncoder().encode(area.value));
-  area.value = text ?? escaped(initial);
-  raw.addEventListener('change', () => {
+  function isUnsaved() {
     try {
-      const bytes = read(!raw.checked);
-      const plain = asText(bytes);
-      if (!raw.checked && plain === null) throw new Error('This value is binary and cannot be shown without escapes.');
-      area.value = raw.checked ? escaped(bytes) : plain;
-    } catch (error) {
-      raw.checked = !raw.checked;
-      fail(error.message);
-    }
-  });
-  return {area, raw, bytes: () => read(raw.checked)};
-}
-
-// `says` is the status line for what happens while the editor is hidden. `changed` is called when a key has come or gone.
-// `opened` gets the stored key that the editor now shows, or null if the user has deleted it or begun a new one.
-export function keyEditor(says, changed, opened) {
-  const element = h('section', {id: 'editor', hidden: true});
-  let noteChange = () => {};
-  let shownKey = null;  // as inUrl writes it
-  let unsaved = false;
-  let openings = 0;  // only the latest one is shown
-
-  // Shows a key, and below it the words `said`.
-  async function open(key, said = '') {
-    const opening = ++openings;
-    tell(says, '');
-    try {
-      const response = await fetch(keyPath(key));
-      if (!response.ok) throw new Error((await response.text()).trim());
-      const ttl = response.headers.get('Troupe-Ttl-Ms');
-      const value = new Uint8Array(await response.arrayBuffer());
-      if (opening !== openings) return;
-      edit(key, {value, tag: response.headers.get('ETag'),
-        end: ttl ? Date.now() + Number(ttl) : null, lease: response.headers.get('Troupe-Lease')}, said);
-    } catch (error) {
-      if (opening === openings) tell(says, error.message, 'bad');
+      return doubts.length > 0 || ttl.value !== '' || !isNameUnchanged() || !sameBytes(value.bytes(), base?.value ?? []);
+    } catch {
+      return true;  // an escape is incomplete
     }
   }
 
-  function close() {
-    ++openings;
-    unsaved = false;
-    element.hidden = true;
+  function draw() {
+    title.textContent = base ? 'Edit key' : 'New key';
+    name.readOnly = base !== null;
+    ttl.placeholder = base?.end ? 'unchanged' : 'none';
+    ttl.parentElement.hidden = Boolean(base?.lease);
+    show(buttons, h('button', {type: 'submit', class: 'main', id: 'save'}, 'Save'),
+      base && button('Delete…', {class: 'danger', id: 'delete', onclick: remove}));
+    show(details, base ? valueBar(base.value, 'value.bin', [facts(base)]) : quiet('The key is created only if it does not exist.'));
   }
 
-  // Shows the key that the address names, or none for null. Unsaved work outlives a look at another folder or page.
-  function followAddress(key) {
-    if (unsaved && (key === null || inUrl(key) === shownKey)) return;
-    close();
-    if (key !== null) open(key);
+  function showConflict(target, current) {
+    const overwrite = (text) => button(text, {class: 'danger', id: 'overwrite', onclick: () => save(current)});
+    show(conflict, current ? [h('h3', null, 'The stored value'), quiet(facts(current)), valueBlock(current.value, 'value.bin'),
+      h('p', {class: 'bar'}, overwrite('Overwrite it with my value'), button('Load the stored value', {id: 'reload', onclick: () => reload(target)}))]
+      : h('p', null, overwrite('Create it with my value')));
   }
 
-  // A key without a tag is a new one, and `key` is then only the beginning of its name.
-  function edit(key, {value: initial, tag, end, lease}, said = '') {
-    const name = h('input', {id: 'key', required: true, spellcheck: 'false', value: escaped(key), readonly: tag !== null});
-    const result = statusLine('result');
-    const fail = (words) => tell(result, words, 'bad');
-    const value = valueField(initial, fail);
-    // Sends a write that relies on the version that is shown.
-    async function send(method, body) {
-      const target = tag ? key : unescaped(name.value);
-      const path = keyPath(target) + (method === 'PUT' ? lifetime(lease, end) : '');
-      const response = await fetch(path, {method, headers: tag ? {'If-Match': tag} : {'If-None-Match': '*'}, body});
-      const words = (await response.text()).trim();
-      if (response.ok) return {target, tag: response.headers.get('ETag')};
-      if (response.status !== 412 && response.status !== 404) throw new Error(words);
-      tell(result, `${tag ? 'Another client changed this key' : 'This key already exists'}: ${words}. Nothing was written. `, 'bad',
-        button('Load the current value', {id: 'reload', onclick: () => open(target)}));
-      return null;
+  async function write(over) {
+    const [target, bytes, ttlText] = [unescaped(name.value), value.bytes(), ttl.value];
+    if (!base && isNameUnchanged() && (bytes.length === 0 || /[/:]$/.test(name.value))) return ["Complete the key's name.", 'bad'];
+    if (ttlText && parsePeriod(ttlText) === 0) return ['A TTL must be longer than 0.', 'bad'];
+    name.readOnly = true;
+    const {state, saved} = await saveKey(target, over, bytes, parsePeriod(ttlText), doubts);
+    tell(outdated, '');
+    if (!saved) {
+      showConflict(target, state);
+      const why = !state ? 'This key was deleted, or has expired' : base ? 'Another client changed this key' : 'This key already exists';
+      return [`${why}. ${doubts.length > 0 ? 'Your earlier attempt may have been written before that' : 'Nothing was written'}.`, 'bad'];
     }
-    async function save() {
-      const written = await send('PUT', value.bytes());
-      if (!written) return;
-      if (!tag) changed();
-      await open(written.target, `Saved as version ${versionIn(written.tag)}.`);
-    }
-    async function remove() {
-      if (!(await confirmed('Delete', h('code', null, escaped(key)))) || !(await send('DELETE'))) return;
-      close();
-      opened(null);
-      changed();
-      tell(says, `${escaped(key)} was deleted.`, 'good');
-    }
-    const handler = (action) => (event) => {
-      event.preventDefault();
-      action().catch((error) => fail(error.message));
-    };
-    // What the user has typed is never replaced.
-    const outdated = statusLine('outdated');
-    noteChange = (other, {type, version}) => {
-      if (!tag || other !== inUrl(key) || BigInt(version) <= BigInt(versionIn(tag)) || outdated.dataset.type === type) return;
-      outdated.dataset.type = type;
-      tell(outdated, `This key ${CHANGES[type]} after it was loaded. `, 'warn',
-        type === 'PUT' ? button('Load the new value', {onclick: () => open(key)}) : '');
-    };
-    element.replaceChildren(
-      h('h2', null, tag ? 'Edit key' : 'New key'),
-      h('form', {onsubmit: handler(save), oninput: () => (unsaved = true)},
-        h('label', null, 'Key', name),
-        h('label', {class: 'check'}, value.raw, 'Use escapes (\\n, \\xHH)'),
-        h('label', {class: 'whole'}, 'Value', value.area),
-        h('button', {type: 'submit', class: 'main', id: 'save'}, 'Save'),
-        tag && button('Delete…', {class: 'danger', id: 'delete', onclick: handler(remove)})),
-      h('p', {class: 'quiet'}, tag ? `Version ${versionIn(tag)}` : 'The key is created only if it does not exist.',
-        end && `, expires in ${span((end - Date.now()) / 1000)}`, lease && ', attached to a lease'),
-      outdated, result);
-    tell(result, said, 'good');
-    element.hidden = false;
-    unsaved = false;
-    shownKey = tag ? inUrl(key) : null;
-    opened(tag ? key : null);
-    (tag ? value.area : name).focus();
-    if (!tag) name.setSelectionRange(name.value.length, name.value.length);
+    if (!base) created(target);
+    [key, base, name.value] = [target, state, fieldText(target)];
+    if (ttl.value === ttlText) ttl.value = '';
+    show(conflict);
+    return [`Saved as version ${state.version}.`, 'good'];
   }
 
-  return {
-    element,
-    open,
-    followAddress,
-    create: (prefix) => edit(prefix, {value: new Uint8Array(), tag: null, end: null, lease: null}),
-    // Takes a watch event, with its key as inUrl writes it.
-    noteChange: (key, event) => noteChange(key, event),
+  // `over` is the state to replace.
+  function save(over) {
+    if (base && over === base && !isUnsaved()) return tell(result, 'The value is unchanged, so nothing was written.');
+    const question = over?.lease &&
+      ['Save', code(name.value), ' although it is attached to a lease, and take the lock from any program that holds this key'];
+    act(result, {subject: name.value, doing: 'Saving…', question}, () => write(over).finally(draw));
+  }
+
+  function remove() {
+    const question = ['Delete', code(escaped(key)), isUnsaved() && ' and what you have typed'];
+    act(result, {subject: escaped(key), doing: 'Deleting…', question}, async () => {
+      const current = await deleteKey(key, base);
+      if (current) showConflict(key, current);
+      else deleted(key);
+      return current ? ['Another client changed this key, so it was not deleted.', 'bad'] : ['The key was deleted.', 'good'];
+    });
+  }
+
+  function noteChange(other, {type, version}) {
+    // During a save, the event may be that of the save itself.
+    if (!base || element.ariaBusy === 'true' || !sameBytes(other, key) || BigInt(version) <= BigInt(base.version)) return;
+    const text = `This key ${CHANGES[type]} after it was loaded. `;
+    if (outdated.firstChild?.data !== text) tell(outdated, text, 'warn', type === 'PUT' ? button('Load the new value', {onclick: () => reload(key)}) : '');
+  }
+
+  const onsubmit = (event) => {
+    event.preventDefault();
+    save(base);
   };
+  const element = h('section', null, title,
+    h('form', {onsubmit}, h('label', null, 'Key', name), h('label', {class: 'narrow'}, 'TTL', ttl), value.labels, buttons),
+    result, outdated, conflict, details);
+  guardDraft(element, () => name.value, isUnsaved);
+  draw();
+  function focus() {
+    (base ? value.area : name).focus();
+    if (!base) name.setSelectionRange(name.value.length, name.value.length);
+  }
+  return {element, focus, noteChange, isUnsaved};
 }

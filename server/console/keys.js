@@ -1,9 +1,11 @@
 // Browses the keys as folders. The page's argument is the prefix that is shown, and its parameter `key` is the key
 // that is open. Both have the escapes of bytes.js.
 import {escaped, fromBase64, inUrl, unescaped} from './bytes.js';
-import {ask, button, counted, h, href, link, quiet, show, span, statusLine, tell} from './dom.js';
-import {keyEditor} from './key_editor.js';
+import {button, counted, field, h, href, link, named, quiet, searchForm, span, submit} from './dom.js';
+import {keyPane} from './key_pane.js';
 import {liveSwitch} from './live_switch.js';
+import {STORED_PACE, loader} from './load.js';
+import {ask} from './request.js';
 import {isGrantOfName} from './session.js';
 
 const REFRESH = 400;
@@ -45,138 +47,89 @@ function folderOfGrant(base64) {
   return isGrantOfName(atob(base64)) ? `${text}/` : text.replace(/\*$/, '');
 }
 
+function bytesOrNull(text) {
+  try {
+    return unescaped(text);
+  } catch {
+    return null;
+  }
+}
+
 export function keys(place, {permissions}) {
   // A user who may not list all keys starts at a prefix that is granted.
   const granted = permissions.admin || permissions.read.includes(btoa('*')) ? [] : permissions.read.map(folderOfGrant);
-  const prefix = h('input', {id: 'prefix', name: 'prefix', autocomplete: 'off', spellcheck: 'false'});
-  const delimiters = h('select', {id: 'delimiters'}, DELIMITERS.map(([value, text]) => h('option', {value}, text)));
-  const says = statusLine('listed');
-  const crumbs = h('nav', {class: 'heading', id: 'path', 'aria-label': 'Folders'});
-  const entries = h('ul', {class: 'entries', id: 'found'});
-  const count = quiet();
-  const more = button('Load more', {class: 'more', hidden: true});
-  const editor = keyEditor(says, () => list(), putInAddress);
+  const prefix = field('prefix');
+  const delimiters = h('select', {id: 'delimiters', onchange: () => start(wanted)}, DELIMITERS.map(([value, text]) => h('option', {value}, text)));
+  const pane = keyPane(putInAddress);
   const live = liveSwitch({change: onChange, reload: refreshSoon});
-
-  let wanted = new Uint8Array();
+  let wanted = '';  // the prefix, with escapes
   let pages = 1;
-  let shown = null;
-  let addressedKey = null;  // with escapes
-  const search = (event) => {
-    event.preventDefault();
-    if (location.hash === href('keys', prefix.value)) start(prefix.value);
-    else location.hash = href('keys', prefix.value);
-  };
+  const list = loader(STORED_PACE, async () => readFolder(unescaped(wanted), delimiters.value, pages), draw);
+
+  const search = (text) => (location.hash === href('keys', text) ? start(text) : href('keys', text));
   place.append(h('section', null, h('h2', null, 'Keys'),
-    h('form', {role: 'search', onsubmit: search},
-      h('label', null, 'Key prefix', prefix), h('label', {class: 'narrow'}, 'Folders end at', delimiters),
-      h('button', {type: 'submit', class: 'main'}, 'Search'), button('New key', {id: 'new', onclick: () => editor.create(wanted)})),
+    searchForm('Key prefix', prefix, search, h('label', {class: 'narrow'}, 'Folders end at', delimiters), submit('Search', {class: 'main'}),
+      button('New key', {id: 'new', onclick: () => pane.create(bytesOrNull(wanted) ?? new Uint8Array())})),
     granted.length > 0 && h('p', {class: 'quiet', id: 'granted'}, 'You may read the keys that begin with ',
       granted.map((each, i) => [i > 0 && ', ', link('keys', each)])),
-    says, crumbs, entries, count, more, live.element), editor.element);
+    list.element, live.element), pane.element);
 
   // Setting location.hash would reload the folder, and scroll away from the key that was clicked.
+  let addressedKey = null;
   function putInAddress(key) {
-    const text = key && escaped(key);
-    if (text === addressedKey || !place.isConnected) return;
-    addressedKey = text;
-    history.pushState(null, '', href('keys', escaped(wanted), key ? {key: text} : {}));
+    if (key === addressedKey || !place.isConnected) return;
+    addressedKey = key;
+    history.pushState(null, '', href('keys', wanted, key ? {key} : {}));
   }
 
-  function openAddressedKey(text) {
-    let key = null;
-    try {
-      if (text) key = unescaped(text);
-    } catch (error) {
-      tell(says, error.message, 'bad');
-    }
-    addressedKey = key && escaped(key);
-    editor.followAddress(key);
-  }
-
-  function entryOf({key, folder, ttl, leased}, from) {
+  function entryOf({id, key, folder, ttl, leased}, from) {
     const name = escaped(key.subarray(key.length > from ? from : 0));
-    if (folder) return h('li', {class: 'folder'}, link('keys', escaped(key), name));
-    return h('li', null, button(name, {class: 'link mono', title: escaped(key), onclick: () => editor.open(key)}),
+    if (folder) return h('li', {class: 'folder', 'data-id': id}, link('keys', escaped(key), name));
+    return h('li', {'data-id': id}, button(named(name), {class: 'link mono', title: escaped(key), onclick: () => pane.open(key)}),
       (leased || ttl > 0) && h('small', {class: 'quiet'}, leased ? 'leased' : `TTL ${span(ttl / 1000)}`));
   }
 
-  // An entry that stays keeps its element, so a live update loses neither a click nor the focus.
   function draw(folder) {
-    if (shown?.prefix !== folder.prefix || shown.delimiters !== folder.delimiters) entries.replaceChildren();
-    shown = folder;
+    live.follow(folder?.prefix ?? null);
+    if (!folder) return false;
     const from = folderEnds(folder.prefix, folder.delimiters).at(-1) ?? 0;
-    const ids = new Set(folder.items.map(({id}) => id));
-    for (const entry of [...entries.children]) if (!ids.has(entry.dataset.id)) entry.remove();
-    let following = entries.firstChild;
-    for (const item of folder.items) {
-      if (following?.dataset.id === item.id) following = following.nextSibling;
-      else entries.insertBefore(entryOf(item, from), following).dataset.id = item.id;
-    }
-    show(crumbs, path(folder));
-    count.textContent = countOf(folder);
-    more.hidden = !folder.more;
+    return [h('nav', {class: 'heading', id: 'path', 'aria-label': 'Folders'}, path(folder)),
+      h('ul', {class: 'entries', id: 'found'}, folder.items.map((item) => entryOf(item, from))), quiet(countOf(folder)),
+      folder.more && button('Load more', {class: 'more', onclick: loadMore})];
   }
 
-  let listings = 0;  // only the latest one is shown
-  let pending = 0;
-  // Resolves with whether the folder was read.
-  async function list() {
-    const listing = ++listings;
-    ++pending;
-    try {
-      const folder = await readFolder(wanted, delimiters.value, pages);
-      if (listing === listings) draw(folder);
-      return true;
-    } catch (error) {
-      if (listing === listings) tell(says, error.message, 'bad');
-      return false;
-    } finally {
-      --pending;
-    }
+  function loadMore() {
+    ++pages;
+    list.refresh();
   }
 
-  async function start(text) {
-    prefix.value = text;
-    pages = 1;
-    tell(says, '');
-    live.follow(null);
-    try {
-      wanted = unescaped(text);
-    } catch (error) {
-      return tell(says, error.message, 'bad');
-    }
-    const own = wanted;
-    if (await list() && own === wanted) live.follow(own);
+  function start(text) {
+    [prefix.value, wanted, pages] = [text, text, 1];
+    list.restart();
   }
 
   // However many keys change, there is one listing at a time, and a pause before each.
-  let timer = null;
+  let listings = Promise.resolve();
+  let queued = false;
   function refreshSoon() {
-    timer ??= setTimeout(async () => {
-      timer = null;
-      if (!document.hidden && place.isConnected && (pending > 0 || !(await list()))) refreshSoon();
-    }, REFRESH);
+    if (queued) return;
+    queued = true;
+    listings = listings.then(() => new Promise((resolve) => setTimeout(resolve, REFRESH))).then(() => {
+      queued = false;
+      return list.refresh();
+    });
   }
 
   function onChange(event) {
-    const key = fromBase64(event.key);
-    editor.noteChange(inUrl(key), event);
-    if (timer !== null) return;
-    const id = inUrl(key.subarray(0, folderEnds(key, shown.delimiters).find((end) => end > shown.prefix.length)));
-    const listed = shown.items.some((item) => item.id === id);
-    const beyond = shown.more && id > shown.items.at(-1)?.id;
-    if (pending > 0 || (event.type === 'PUT' ? !listed && !beyond : listed)) refreshSoon();
+    pane.noteChange(fromBase64(event.key), event);
+    refreshSoon();
   }
 
-  delimiters.addEventListener('change', () => start(escaped(wanted)));
-  more.addEventListener('click', () => {
-    ++pages;
-    list();
-  });
   return (topic, argument, query) => {
     if (topic !== undefined) return;
     start(argument || (granted[0] ?? ''));
-    openAddressedKey(query.get('key'));
+    const key = query.get('key') ? bytesOrNull(query.get('key')) : null;
+    addressedKey = key && escaped(key);
+    pane.followAddress(key);
   };
 }

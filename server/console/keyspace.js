@@ -1,9 +1,9 @@
 // One etcd keyspace, read-only: a `page` of the keys with a `prefix`, or a single `key`. Keys and prefixes have the
 // escapes of bytes.js.
 import {escaped, fromBase64, inUrl, unescaped} from './bytes.js';
-import {dataSection, pager, readFilledPage} from './data_section.js';
-import {ask, counted, figures, h, href, link, mono, number, table} from './dom.js';
-import {pageOf} from './listing.js';
+import {counted, field, figures, h, href, link, mono, named, number, pager, searchForm, submit, table} from './dom.js';
+import {dataSection} from './load.js';
+import {ask, readFilledPage} from './request.js';
 import {valueBlock} from './value.js';
 
 // In hexadecimal, as etcdctl takes it.
@@ -12,7 +12,7 @@ const leaseOf = ({lease}) => lease !== '0' && mono(BigInt(lease).toString(16));
 function keyRow(name, item) {
   const key = escaped(fromBase64(item.key));
   return [
-    h('a', {class: 'mono verbatim', href: href('keyspace', name, {key})}, key),
+    h('a', {class: 'mono', href: href('keyspace', name, {key})}, named(key)),
     number(item.version),
     number(item.mod_revision),
     leaseOf(item),
@@ -41,23 +41,14 @@ async function singleKey(name, key) {
   ];
 }
 
-function prefixForm(name, prefix) {
-  const field = h('input', {id: 'prefix', value: prefix, autocomplete: 'off', spellcheck: 'false'});
-  const search = (event) => {
-    event.preventDefault();
-    location.hash = href('keyspace', name, {prefix: field.value});
-  };
-  return h('form', {role: 'search', class: 'filter', onsubmit: search},
-    h('label', null, 'Key prefix', field), h('button', {type: 'submit'}, 'Search'));
-}
-
 export function keyspace(place, user, name, query) {
   const parent = h('a', {href: '#keyspaces'}, 'etcd keyspaces');
   if (query.has('key')) {
     const key = query.get('key');
-    return pageOf(place, dataSection('etcd-key', [parent, link('keyspace', name), key], () => singleKey(name, key)));
+    return place.append(dataSection('etcd-key', [parent, link('keyspace', name), key], () => singleKey(name, key)));
   }
   const prefix = query.get('prefix') ?? '';
   const read = () => keyPage(name, prefix, query.get('page') ?? '');
-  return pageOf(place, dataSection('etcd-keys', [parent, name], read, prefixForm(name, prefix)));
+  place.append(dataSection('etcd-keys', [parent, name], read,
+    searchForm('Key prefix', field('prefix', {value: prefix}), (text) => href('keyspace', name, {prefix: text}), submit('Search'))));
 }

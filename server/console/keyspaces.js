@@ -1,6 +1,7 @@
 // The keyspaces of etcd's API. keyspace.js shows the keys of one.
-import {api, bytesInUnitsOf, h, link, number, period, quiet, table} from './dom.js';
-import {STORED_PACE, listing, pageOf} from './listing.js';
+import {bytesInUnitsOf, h, link, number, period, quiet, table} from './dom.js';
+import {STORED_PACE, listing} from './load.js';
+import {api} from './request.js';
 import {canMonitor} from './session.js';
 
 const warned = (warn, text) => h('span', {class: warn && 'warn'}, text);
@@ -18,9 +19,8 @@ const keyspaceListing = () => listing('etcd-keyspaces', 'etcd keyspaces', STORED
 }, quiet('Their keys are separate from the native keys. Change them with etcdctl.'));
 
 export function keyspaces(place, user) {
-  if (canMonitor(user)) return pageOf(place, keyspaceListing());
+  if (canMonitor(user)) return place.append(keyspaceListing().element);
   place.append(h('section', null, h('h2', null, 'etcd keyspaces'),
     user.keyspace && h('p', null, 'You may read the keyspace ', link('keyspace', user.keyspace.name), '.'),
     quiet('Listing all keyspaces needs the monitor permission.')));
-  return () => {};
 }

@@ -1,5 +1,6 @@
 // The indicator and the button of the key browser's live updates. It watches only on request, and while the page can
 // be seen.
+import {sameBytes} from './bytes.js';
 import {h} from './dom.js';
 import {watchKeys} from './key_watch.js';
 
@@ -42,6 +43,7 @@ export function liveSwitch(listener) {
   // The console has changed the page by then, since it listened first.
   addEventListener('hashchange', restart);
   const follow = (next) => {
+    if (prefix && next && sameBytes(prefix, next)) return;
     prefix = next;
     restart();
   };

@@ -1,5 +1,5 @@
 // The login page. The node answers a valid token with a cookie that scripts cannot read.
-import {ask} from './dom.js';
+import {ask} from './request.js';
 import {canMonitor} from './session.js';
 
 const token = document.getElementById('token');

@@ -1,8 +1,10 @@
 // The nodes as they see each other.
 import {clock, h, show, span, svg, table} from './dom.js';
+import {isMembership} from './events.js';
 import {store} from './store.js';
 
 const MINUTES = 15;
+const CHARACTER_WIDTH = 7;
 const STATES = {
   MEMBER_STATE_ALIVE: ['alive', 'good'],
   MEMBER_STATE_SUSPECT: ['suspect', 'warn'],
@@ -30,9 +32,11 @@ function roundTrips(nodes) {
   ]));
 }
 
-// The spans in which a node was in trouble, as the asked node has seen it.
-function troubles(name, asked, from, now) {
-  const about = store.events.filter((event) => event.node === asked && event.subject === `node ${name}`);
+// The changes of the members, as the asked node has seen them. Only the other nodes can have seen its own outage.
+const changesOf = (asked) => store.events.filter((event) => isMembership(event) && (event.node === asked) !== (event.subject === `node ${asked}`));
+
+// The spans in which a node was in trouble, by the events `about` it.
+function troubles(about, from, now) {
   const spans = [];
   let since = null;
   for (const event of about) {
@@ -47,20 +51,20 @@ function troubles(name, asked, from, now) {
   return spans.filter((trouble) => trouble.until > from);
 }
 
-function timeline(members, asked, width) {
+function timeline(members, changes, width) {
   const now = Date.now();
   const from = now - MINUTES * 60000;
-  const left = 60;
+  const left = Math.min(width / 2, 16 + CHARACTER_WIDTH * Math.max(...members.map(({name}) => name.length)));
   const x = (time) => left + ((width - left) * (Math.max(time, from) - from)) / (now - from);
   const rows = members.map((member, i) => {
     const y = 6 + i * 22;
+    const about = changes.filter(({subject}) => subject === `node ${member.name}`);
     // Nothing is known from before the first event.
-    const first = store.events.find((event) => event.node === asked && event.subject === `node ${member.name}`);
-    const since = first ? Date.parse(first.time) : now - parseFloat(member.since) * 1000;
+    const since = about.length > 0 ? Date.parse(about[0].time) : now - parseFloat(member.since) * 1000;
     return [
       svg('text', {x: 0, y: y + 11}, member.name),
       svg('rect', {x: x(since), y, width: Math.max(3, width - x(since)), height: 12, rx: 2}),
-      troubles(member.name, asked, from, now).map((trouble) =>
+      troubles(about, from, now).map((trouble) =>
         svg('rect', {class: 'trouble', x: x(trouble.from), y, width: Math.max(3, x(trouble.until) - x(trouble.from)), height: 12},
           svg('title', null, `${clock(trouble.from)}: ${trouble.text}`))),
     ];
@@ -85,12 +89,12 @@ export function members(place) {
       table(['Name', 'State', 'Address', 'Time in state', '#Generation', 'Version'],
         known.members.map((member) => memberRow(member, node(member.name)))));
     show(trips, h('h2', null, 'Round-trip time of the last probe'), roundTrips(nodes.nodes));
-    const past = store.events.filter((event) =>
-      event.node === known.asked && event.subject.startsWith('node ') && event.kind !== 'EVENT_KIND_ELECTION').slice(-12);
+    const changes = changesOf(known.asked);
+    const past = changes.slice(-12);
     show(times, h('h2', null, 'Membership history'),
-      timeline(known.members, known.asked, Math.max(280, times.clientWidth - 34)),
+      timeline(known.members, changes, Math.max(280, times.clientWidth - 34)),
       past.length > 0
-        ? table(['Time', 'Event'], past.reverse().map((event) => [clock(event.time), event.text]))
+        ? table(['Time', 'Seen by', 'Event'], past.reverse().map((event) => [clock(event.time), event.node, event.text]))
         : h('p', {class: 'quiet'}, 'No membership events.'));
   };
 }

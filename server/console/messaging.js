@@ -1,9 +1,11 @@
 // Subscriptions, durable topics with their consumers' lag, worker pools and state pools. Their data needs other
 // permissions than these listings, and is on the pages of topic.js and state_pool.js.
-import {alarming, api, bytes, bytesInUnitsOf, counted, h, href, link, mono, number, quiet, table, unreachable} from './dom.js';
-import {PACE, STORED_PACE, listing, pageOf, readPages} from './listing.js';
+import {alarming, bytes, bytesInUnitsOf, counted, field, h, href, link, mono, number, quiet, searchForm, submit, table, unreachable} from
+  './dom.js';
+import {PACE, STORED_PACE, listing} from './load.js';
+import {api, readPages} from './request.js';
 import {canMonitor} from './session.js';
-import {byCursor, retention, storedFrom, topicSize} from './topic.js';
+import {byCursor, lostBy, retention, storedFrom, topicSize} from './topic.js';
 
 const CONSUMERS = 10;
 
@@ -24,8 +26,9 @@ async function subscriptions(limit) {
 // A row for each of the consumers that lag most. The first one also describes the topic.
 function topicRows(topic) {
   const consumers = topic.consumers.sort(byCursor);
-  const cells = consumers.slice(0, CONSUMERS).map((each) => [mono(each.name), number(each.next), number(storedFrom(topic, each.next))]);
-  const remark = (text) => cells.push([h('span', {class: 'quiet'}, text), '', '']);
+  const cells = consumers.slice(0, CONSUMERS).map((each) => [mono(each.name), number(each.next), number(storedFrom(topic, each.next)),
+    alarming(lostBy(topic, each), 'bad')]);
+  const remark = (text) => cells.push([h('span', {class: 'quiet'}, text), '', '', '']);
   if (consumers.length === 0) remark('none');
   if (consumers.length > CONSUMERS) remark(`and ${counted(consumers.length - CONSUMERS, 'other', 'others')}`);
   const own = [link('topic', topic.topic), number(storedFrom(topic, 0)), topicSize(topic), retention(topic)];
@@ -36,7 +39,7 @@ async function topics(limit) {
   const {items, more} = await readPages('messaging/topics', 'topics', limit);
   const rows = items.sort(byName('topic')).flatMap(topicRows);
   return {more, content: [
-    rows.length > 0 ? table(['Topic', '#Messages', '#Size', 'Retention', 'Consumer', '#Next', '#Lag'], rows) : quiet('No durable topics.')]};
+    rows.length > 0 ? table(['Topic', '#Messages', '#Size', 'Retention', 'Consumer', '#Next', '#Lag', '#Lost'], rows) : quiet('No durable topics.')]};
 }
 
 async function workerPools(limit) {
@@ -57,19 +60,10 @@ async function statePools(limit) {
   return {more, content: [rows.length > 0 ? table(['Pool', '#Version', '#Size', '#Quota'], rows) : quiet('No state pools.')]};
 }
 
-function openByName(user) {
-  const name = h('input', {id: 'wanted', required: true, autocomplete: 'off', spellcheck: 'false'});
-  const open = (event) => {
-    event.preventDefault();
-    location.hash = href(event.submitter.value, name.value);
-  };
-  return h('section', {id: 'by-name'}, h('h2', null, 'Find a durable topic or a state pool'),
-    !canMonitor(user) && quiet('Listing them needs the monitor permission.'),
-    h('form', {role: 'search', onsubmit: open},
-      h('label', null, 'Name', name),
-      h('button', {type: 'submit', value: 'topic'}, 'Open topic'),
-      h('button', {type: 'submit', value: 'pool'}, 'Open state pool')));
-}
+const openByName = (user) => h('section', {id: 'by-name'}, h('h2', null, 'Find a durable topic or a state pool'),
+  !canMonitor(user) && quiet('Listing them needs the monitor permission.'),
+  searchForm('Name', field('wanted', {required: true}), (name, {value: page}) => href(page, name.trim()),
+    submit('Open topic', {value: 'topic'}), submit('Open state pool', {value: 'pool'})));
 
 // Each has its own refreshes, since the stored ones need a quorum.
 const listings = () => [
@@ -78,8 +72,4 @@ const listings = () => [
   listing('worker-pools', 'Worker pools', PACE, workerPools),
   listing('state-pools', 'State pools', STORED_PACE, statePools)];
 
-export function messaging(place, user) {
-  const update = pageOf(place, ...(canMonitor(user) ? listings() : []));
-  place.append(openByName(user));
-  return update;
-}
+export const messaging = (place, user) => place.append(...(canMonitor(user) ? listings() : []).map(({element}) => element), openByName(user));

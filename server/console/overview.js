@@ -1,9 +1,9 @@
 // The cluster's health, the application's actor types, the load of the last hour, and what each node uses.
 import {COLORS, chart} from './chart.js';
-import {bytes, bytesInUnitsOf, figures, h, millis, number, show, span, table} from './dom.js';
+import {bytes, bytesInUnitsOf, figures, h, isBinary, millis, number, show, span, table} from './dom.js';
 import {healthReport} from './health.js';
 import {PERIOD, curve, highest, mean, readHistory, sum} from './history.js';
-import {poll} from './listing.js';
+import {loader} from './load.js';
 import {store} from './store.js';
 import {typeListing} from './virtual.js';
 
@@ -12,6 +12,7 @@ const CHART_GAP = 24;
 const percent = (cpu) => `${Math.round(cpu * 100)}%`;
 const roundSize = (text) => text.replace(/(\d\d)\.\d|\.0/, '$1');
 const roundBytes = (count) => (count === 0 ? '0' : roundSize(bytes(count)));
+const memoryIn = (limit, count) => (count === 0 ? '0' : roundSize(bytesInUnitsOf(limit, count)));
 const roundMillis = (ms) => `${ms >= 10 || Number.isInteger(ms) ? Math.round(ms) : ms.toFixed(1)} ms`;
 
 // The width of each of `count` charts in this grid.
@@ -34,7 +35,10 @@ function nodeCharts(nodes, width) {
   const lines = (field) => (nodes.length <= COLORS.length
     ? nodes.map((node) => ({name: node.name, points: curve([node], sum(field))}))
     : [{name: 'average', points: curve(nodes, mean(field))}, {name: 'highest', points: curve(nodes, highest(field))}]);
-  return [chart('CPU, of one processor', width, lines('cpu'), percent, 0.1), chart('Memory', width, lines('resident_bytes'), roundBytes, 1e8)];
+  // The chart has the units of the table.
+  const limit = nodes.find(({capacity}) => capacity)?.capacity.memory_bytes ?? 0;
+  return [chart('CPU, of one processor', width, lines('cpu'), percent, 0.1),
+    chart('Memory', width, lines('resident_bytes'), (count) => memoryIn(limit, count), 100, isBinary(limit) ? 2 ** 20 : 1e6)];
 }
 
 const gauge = (name, used, total, text) => h('span', {class: 'gauge'},
@@ -44,9 +48,8 @@ const gauge = (name, used, total, text) => h('span', {class: 'gauge'},
 function resources({load, capacity}) {
   if (!load) return ['–', '–', '–'];
   const {processors, memory_bytes: memory, disk_bytes: disk, disk_free_bytes: free} = capacity;
-  const ofMemory = (count) => roundSize(bytesInUnitsOf(memory, count));
   return [gauge('CPU', load.cpu, processors, `${percent(load.cpu)} of ${percent(processors)}`),
-    gauge('Memory', load.resident_bytes, memory, `${ofMemory(load.resident_bytes)} of ${ofMemory(memory)}`),
+    gauge('Memory', load.resident_bytes, memory, `${memoryIn(memory, load.resident_bytes)} of ${memoryIn(memory, memory)}`),
     Number(disk) > 0 ? gauge('Disk', disk - free, disk, `${roundBytes(free)} free`) : '–'];
 }
 
@@ -70,13 +73,10 @@ const storeFigures = (status) => figures(
 
 export function overview(place) {
   const top = h('section', {'aria-live': 'polite'});
-  const types = typeListing('Application');
   const load = h('div', {class: 'charts', id: 'load'});
   const nodeTable = h('div');
   const use = h('div', {class: 'charts'});
   const data = h('div');
-  place.append(top, types.element, h('section', null, h('h2', null, 'Load'), load),
-    h('section', {id: 'nodes'}, h('h2', null, 'Nodes'), nodeTable, use), h('section', null, h('h2', null, 'Store'), data));
 
   const knownNodes = () => store.nodes?.nodes ?? [];
   function drawNodes() {
@@ -85,12 +85,10 @@ export function overview(place) {
     show(nodeTable, table(['Node', 'Uptime', 'CPU', 'Memory', 'Disk', '#Turns/s', '#Reads/s', '#Writes/s', '#p99'], nodes.map(nodeRow)));
     show(use, nodeCharts(nodes, chartWidth(use, 2)));
   }
-  const refreshHistory = poll(place, PERIOD, () => readHistory(knownNodes().filter(({error}) => !error).map(({name}) => name)), drawNodes);
+  const history = loader(PERIOD, () => readHistory(knownNodes().filter(({error}) => !error).map(({name}) => name)), drawNodes, load);
+  place.append(top, typeListing('Application').element, h('section', null, h('h2', null, 'Load'), history.element, load),
+    h('section', {id: 'nodes'}, h('h2', null, 'Nodes'), nodeTable, use), h('section', null, h('h2', null, 'Store'), data));
   return (topic) => {
-    if (topic === undefined) {
-      types.refresh();
-      refreshHistory();
-    }
     if (store.status !== null) {
       show(top, healthReport(store.status));
       show(data, storeFigures(store.status));

@@ -1,5 +1,7 @@
 // Who uses the console, and the return to the login page when the node no longer accepts them.
-import {ask} from './dom.js';
+import {hasDrafts} from './draft.js';
+import {LATE, UNREACHABLE, reportOutage} from './load.js';
+import {ask} from './request.js';
 
 const CHECK_INTERVAL = 2000;
 
@@ -12,32 +14,33 @@ const covers = (grant, name) => (isGrantOfName(grant) ? name === grant || name.s
 export const canManage = ({permissions}, name) => permissions.admin || (permissions.manage ?? []).some((each) => covers(each, name));
 
 const pause = () => new Promise((resolve) => setTimeout(resolve, CHECK_INTERVAL));
+const report = (text) => reportOutage('session', text);
 
-// Resolves with the user once the node answers. `report` gets each failure until then, and '' at the end.
-export async function identify(report, loginPage = '/login') {
+// Resolves with the user once the node answers.
+export async function identify(loginPage = '/login') {
   for (;; await pause()) {
+    // Without the monitor permission, this request is the only sign that the node lives.
+    const late = setTimeout(() => report(UNREACHABLE), 2 * LATE);
     try {
       const user = await ask('/api/v1/whoami');
       report('');
       return user;
     } catch (error) {
-      if (error.status === 401) location.replace(loginPage + location.hash);
-      else report(error.status ? `Your login cannot be checked: ${error.message}.` : 'This node is unreachable. Reconnecting…');
+      if (error.status !== 401) report(error.status ? `Your login cannot be checked: ${error.message}.` : UNREACHABLE);
+      else if (hasDrafts()) report('Your login has ended. Log in again in another tab, and what you have typed here is kept.');
+      else location.replace(loginPage + location.hash);
+    } finally {
+      clearTimeout(late);
     }
   }
 }
 
 // Keeps checking, so that a revoked token or a changed role takes effect on an open page.
-export async function watch(user, report) {
+export async function watch(user) {
   for (;;) {
     await pause();
     if (document.hidden) continue;
-    const current = await identify(report, user.authenticated_by === 'token' ? '/login?ended' : '/login');
-    if (current.user !== user.user || canMonitor(current) !== canMonitor(user)) location.reload();
+    const current = await identify(user.authenticated_by === 'token' ? '/login?ended' : '/login');
+    if ((current.user !== user.user || canMonitor(current) !== canMonitor(user)) && !hasDrafts()) location.reload();
   }
-}
-
-export async function logOut() {
-  await ask('/logout', {method: 'POST'});
-  location.replace('/login?out');
 }

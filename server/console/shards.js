@@ -3,6 +3,7 @@ import {bytes, bytesOrDash, counted, h, number, show, table} from './dom.js';
 import {store} from './store.js';
 
 const CELL = 16;
+const CHARACTER_WIDTH = 8;
 // In columns that are narrower than this, the shard numbers are turned on their side.
 const LABEL_WIDTH = 32;
 const LARGEST_SHOWN = 10;
@@ -131,9 +132,10 @@ export function shards(place) {
     const names = nodes.nodes.map((node) => node.name);
     const gone = new Set(nodes.nodes.filter((node) => node.error).map((node) => node.name));
     const most = Math.max(BUSY, ...known.shards.map(loadOf));
-    const room = Math.floor((map.clientWidth - 60) / CELL);
+    const nameWidth = Math.min(0.4 * map.clientWidth, 16 + CHARACTER_WIDTH * Math.max(5, ...names.map((name) => name.length)));
+    const room = Math.floor((map.clientWidth - nameWidth) / CELL);
     const columns = Math.min(64, 2 ** Math.floor(Math.log2(Math.max(8, room))), known.shards.length);
-    const narrow = (map.clientWidth - 60) / columns < LABEL_WIDTH;
+    const narrow = (map.clientWidth - nameWidth) / columns < LABEL_WIDTH;
     const bands = [];
     for (let first = 0; first < known.shards.length; first += columns) {
       const band = known.shards.slice(first, first + columns);
@@ -142,7 +144,7 @@ export function shards(place) {
         h('span', {class: 'node'}, name), ...band.map((shard) => cell(shard, name, most, gone.has(name)))])));
     }
     show(map, bands);
-    for (const band of map.children) band.style.gridTemplateColumns = `3.2rem repeat(${columns}, minmax(0, 1fr))`;
+    for (const band of map.children) band.style.gridTemplateColumns = `${nameWidth}px repeat(${columns}, minmax(0, 1fr))`;
     const stop = map.querySelector('button.cell:focus') ?? map.querySelector('button.cell');
     if (stop) stop.tabIndex = 0;
     const shard = known.shards.find((each) => each.id === chosen);

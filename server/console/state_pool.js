@@ -1,9 +1,9 @@
 // The value at a `path` of a state pool's document. An object's keys lead further down, so that every part of a document
 // can be reached, even if the whole is too large for one read.
-import {dataSection, pager, readFilledPage} from './data_section.js';
-import {api, counted, h, href, indented, number, quiet} from './dom.js';
-import {pageOf} from './listing.js';
-import {valueBlock} from './value.js';
+import {counted, h, href, named, number, pager, quiet} from './dom.js';
+import {dataSection} from './load.js';
+import {api, readFilledPage} from './request.js';
+import {jsonBlock} from './value.js';
 
 const KEYS = 100;
 
@@ -11,7 +11,7 @@ const pathParameters = (path) => path.map((key) => ['path', key]);
 const addressOf = (pool, path, ...more) => href('pool', pool, [...pathParameters(path), ...more]);
 // The quotes make an empty or blank key visible.
 const labelOf = (pool, path) => (path.length === 0 ? pool : JSON.stringify(path.at(-1)));
-const linkTo = (pool, path) => h('a', {class: 'mono verbatim', href: addressOf(pool, path)}, labelOf(pool, path));
+const linkTo = (pool, path) => h('a', {class: 'mono verbatim', href: addressOf(pool, path)}, named(labelOf(pool, path)));
 
 async function keyList(pool, path, token) {
   const read = (from) =>
@@ -40,7 +40,7 @@ async function valueAndKeys(pool, path) {
   if (value.json === '') return quiet(`Version ${number(value.version)} has no value at this path.`);
   return [
     quiet(`Version ${number(value.version)}`),
-    valueBlock(new TextEncoder().encode(value.json), 'state.json', indented),
+    jsonBlock(value.json, 'state'),
     value.json.startsWith('{') && await keyList(pool, path, ''),
   ];
 }
@@ -51,5 +51,5 @@ export function statePool(place, user, pool, query) {
   const parents = path.map((key, depth) => linkTo(pool, path.slice(0, depth)));
   const titles = [h('a', {href: '#messaging'}, 'Messaging'), ...parents, labelOf(pool, path)];
   const read = () => (token ? keyList(pool, path, token) : valueAndKeys(pool, path));
-  return pageOf(place, dataSection('document', titles, read));
+  place.append(dataSection('document', titles, read));
 }

@@ -1,6 +1,7 @@
 // What the page knows of the cluster. The node sends each topic anew when it has changed.
 
-import {ask} from './dom.js';
+import {UNREACHABLE, reportOutage} from './load.js';
+import {ask} from './request.js';
 
 const TOPICS = ['status', 'members', 'shards', 'placement', 'nodes', 'events'];
 
@@ -13,8 +14,8 @@ export const store = {
   events: [],
   // For each shard, its reads and writes a second.
   load: new Map(),
-  // Why nothing comes in; empty if it does.
-  offline: '',
+  // Whether nothing comes in.
+  offline: false,
 };
 
 // The node sends the shards when they have changed, which is every second while there are calls.
@@ -54,48 +55,58 @@ function take(topic, data) {
 
 // Something comes every second from a node that lives. A connection that is dead need not say so.
 const SILENCE = 3000;
+// A silent stream is replaced after this time. It doubles with each attempt, so that even the slowest link connects.
+const PATIENCE = 10_000;
+const MAX_PATIENCE = 80_000;
 
 // Calls `changed` with each topic that has news, and with "offline". A page that nobody sees does not listen: a browser
 // allows only a few connections to one node, and other pages need them.
 export function follow(changed) {
   let source = null;
-  let heard = Date.now();
-  const setOffline = (why) => {
-    if (store.offline === why) return;
-    store.offline = why;
+  let heard;  // when the stream was opened, or has last sent something
+  let flowing;  // whether it has sent anything
+  let patience = PATIENCE;
+  const setOffline = (offline) => {
+    if (store.offline === offline) return;
+    store.offline = offline;
+    reportOutage('stream', offline ? UNREACHABLE : '');
     changed('offline');
-  };
-  const listen = () => {
-    heard = Date.now();
-    source = new EventSource('/api/v1/stream');
-    for (const topic of TOPICS) {
-      source.addEventListener(topic, (message) => {
-        heard = Date.now();
-        setOffline('');
-        take(topic, JSON.parse(message.data));
-        changed(topic);
-      });
-    }
-    // What has happened before, or while nobody listened.
-    source.addEventListener('open', () => ask('/api/v1/events?page_size=1000').then(({events}) => {
-      addEvents(events);
-      changed('events');
-    }).catch(() => {}));
   };
   const stop = () => {
     source?.close();
     source = null;
   };
-  setInterval(() => {
-    if (document.hidden) return stop();
-    if (source !== null && source.readyState === EventSource.OPEN && Date.now() - heard < SILENCE) return;
-    if (source !== null && Date.now() - heard < SILENCE / 4) return;
-    if (source !== null) setOffline('This node is unreachable, so the data shown may be stale. Reconnecting…');
+  const fail = () => {
     stop();
-    listen();
-  }, 1000);
-  document.addEventListener('visibilitychange', () => {
-    if (!document.hidden && source === null) listen();
-  });
+    setOffline(true);
+  };
+  const listen = () => {
+    [heard, flowing] = [Date.now(), false];
+    source = new EventSource('/api/v1/stream');
+    source.onerror = fail;
+    for (const topic of TOPICS) {
+      source.addEventListener(topic, (message) => {
+        [heard, flowing, patience] = [Date.now(), true, PATIENCE];
+        take(topic, JSON.parse(message.data));
+        setOffline(false);
+        changed(topic);
+      });
+    }
+    // What has happened before, or while nobody listened.
+    source.onopen = () => ask('/api/v1/events?page_size=1000').then(({events}) => {
+      addEvents(events);
+      changed('events');
+    }, stop);
+  };
+  const check = () => {
+    if (document.hidden) return stop();
+    if (source === null) return listen();
+    if (flowing && Date.now() - heard > SILENCE) setOffline(true);
+    if (Date.now() - heard < patience) return;
+    patience = Math.min(2 * patience, MAX_PATIENCE);
+    fail();
+  };
+  setInterval(check, 1000);
+  document.addEventListener('visibilitychange', check);
   listen();
 }

@@ -1,11 +1,11 @@
-// One durable topic: its consumers, feeds and a page of its records, or a single `record`. The page begins at `from`, or
-// shows the newest records. It reads by sequence number and as no consumer, so it moves no cursor.
+// One durable topic: its consumers, feeds and a page of its messages, or the single one in `record`. The page begins at
+// `from`, or shows the newest messages. It reads by sequence number and as no consumer, so it moves no cursor.
 import {fromBase64} from './bytes.js';
-import {dataSection, pager} from './data_section.js';
-import {alarming, api, bytes, bytesInUnitsOf, counted, dateTime, figures, h, heading, href, link, mono, number, period,
-  quiet, show, table} from './dom.js';
+import {alarming, bytes, bytesInUnitsOf, counted, dateTime, field, figures, h, heading, href, link, mono, number, pager, period, quiet,
+  searchForm, submit, table} from './dom.js';
 import {larger, positionOf, sequenceAt} from './gaps.js';
-import {STORED_PACE, listing, pageOf} from './listing.js';
+import {STORED_PACE, dataSection, listing, loader} from './load.js';
+import {api} from './request.js';
 import {valueBlock, valuePreview} from './value.js';
 
 const RECORDS = 20n;
@@ -22,7 +22,7 @@ export const storedFrom = (info, sequence) =>
   recordsBetween(info, larger(BigInt(sequence), BigInt(info.first)), BigInt(info.last) + 1n);
 
 // The number of records that retention deleted before the consumer had read them.
-const lostBy = (info, consumer) => recordsBetween(info, consumer.next, info.first);
+export const lostBy = (info, consumer) => recordsBetween(info, consumer.next, info.first);
 
 // Whichever limit is reached first deletes the oldest messages.
 export function retention(info) {
@@ -92,15 +92,15 @@ async function recordPage(name, wanted) {
   const records = await readRecords(name, from, last);
   const newest = wanted !== null && href('topic', name);
   if (records.length === 0) {
-    return pager(last < first ? 'No records are stored.' : `No records from ${number(from)} on.`, {Newest: newest});
+    return pager(last < first ? 'No messages are stored.' : `No messages from ${number(from)} on.`, {Newest: newest});
   }
 
   const [begin, end] = [BigInt(records[0].sequence), BigInt(records.at(-1).sequence)];
   const pageAt = (sequence) => href('topic', name, {from: sequence});
   return [
-    recordsBetween(info, from, begin) > 0n && h('p', {class: 'warn'}, `The records before ${number(begin)} have been deleted.`),
+    recordsBetween(info, from, begin) > 0n && h('p', {class: 'warn'}, `The messages before ${number(begin)} have been deleted.`),
     table(['#Sequence', 'Time', 'Subject', '#Size', 'Data'], records.map((record) => recordRow(name, record))),
-    pager(`Records ${number(begin)} to ${number(end)}`, {
+    pager(`Messages ${number(begin)} to ${number(end)}`, {
       Oldest: begin > first && pageAt(first),
       Older: begin > first && pageAt(pageBefore(begin)),
       Newer: end < last && pageAt(end + 1n),
@@ -112,45 +112,35 @@ async function recordPage(name, wanted) {
 async function singleRecord(name, sequence) {
   const page = await api('messaging/records', {topic: name, from: parseSequence(sequence), max_messages: 1});
   // The node skips ahead to the oldest record that it has, which must not pass for this one.
-  if (page.skipped !== '0') throw new Error('This record has been deleted.');
-  if (page.messages.length === 0) throw new Error('This record does not exist yet.');
+  if (page.skipped !== '0') throw new Error('This message has been deleted.');
+  if (page.messages.length === 0) throw new Error('This message does not exist yet.');
   const [record] = page.messages;
-  if (record.sequence !== sequence) throw new Error('No record has this number, which a restore or a recovery has skipped.');
+  if (record.sequence !== sequence) throw new Error('No message has this number, which a restore or a recovery has skipped.');
   return [
     figures(['Time', dateTime(record.time_ms)], record.subject && ['Subject', mono(record.subject)]),
-    valueBlock(fromBase64(record.data), `record-${sequence}.bin`),
+    valueBlock(fromBase64(record.data), `message-${sequence}.bin`),
   ];
-}
-
-function sequenceForm(name, from) {
-  const field = h('input', {id: 'from', value: from, inputmode: 'numeric', pattern: '[1-9][0-9]*', autocomplete: 'off'});
-  const go = (event) => {
-    event.preventDefault();
-    location.hash = href('topic', name, field.value ? {from: field.value} : {});
-  };
-  return h('form', {class: 'filter', onsubmit: go},
-    h('label', null, 'From sequence number', field), h('button', {type: 'submit'}, 'Go'));
 }
 
 export function topic(place, user, name, query) {
   if (query.has('record')) {
     const sequence = query.get('record');
-    const titles = [messagingLink(), link('topic', name), `Record ${sequence}`];
-    return pageOf(place, dataSection('record', titles, () => singleRecord(name, sequence)));
+    const titles = [messagingLink(), link('topic', name), `Message ${sequence}`];
+    return place.append(dataSection('record', titles, () => singleRecord(name, sequence)));
   }
-  const summary = h('div');
-  place.append(h('section', {id: 'summary'}, heading(messagingLink(), name), summary));
-  // The consumers and the records need different permissions, so each section fails on its own.
-  const consumers = listing('consumers', 'Consumers', STORED_PACE, async (limit) => {
-    const info = await api('messaging/topic', {topic: name}).catch((error) => {
-      show(summary);
-      throw error;
-    });
-    show(summary, figures(
-      ['Records', number(storedFrom(info, 0))], ['Size', topicSize(info)], ['Retention', retention(info)]));
-    return {content: [consumerTable(info, limit), feedTable(info)], more: info.consumers.length > limit};
+  const summary = loader(STORED_PACE, async () => {
+    const info = await api('messaging/topic', {topic: name});
+    return figures(['Messages', number(storedFrom(info, 0))], ['Size', topicSize(info)], ['Retention', retention(info)]);
   });
+  // The consumers and the messages need different permissions, so each section fails on its own.
+  const consumers = listing('consumers', 'Consumers', STORED_PACE, async (limit) => {
+    const info = await api('messaging/topic', {topic: name});
+    return {content: [consumerTable(info, limit), feedTable(info)], more: info.consumers.length > limit};
+  }).element;
   const from = query.get('from');
-  const records = dataSection('records', ['Records'], () => recordPage(name, from), sequenceForm(name, from));
-  return pageOf(place, consumers, records);
+  const records = dataSection('records', ['Messages'], () => recordPage(name, from),
+    searchForm('From sequence number', field('from', {value: from, inputmode: 'numeric', pattern: '[1-9][0-9]*'}),
+      (text) => href('topic', name, text ? {from: text} : {}), submit('Go')));
+  // The messages that the address asks for must not be below a long list of consumers.
+  place.append(h('section', {id: 'summary'}, heading(messagingLink(), name), summary.element), ...(from ? [records, consumers] : [consumers, records]));
 }

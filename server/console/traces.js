@@ -1,6 +1,8 @@
 // The recent traces, and the spans of one as a timeline. Nodes keep only their latest spans, in memory.
-import {alarming, api, counted, dateTime, h, heading, href, link, millis, mono, quiet, show, svg, table, unreachable} from './dom.js';
-import {PACE, STORED_PACE, listing, pageOf, poll} from './listing.js';
+import {alarming, counted, dateTime, field, h, heading, href, link, millis, mono, quiet, searchForm, submit, svg, table, unreachable} from
+  './dom.js';
+import {PACE, STORED_PACE, listing, loader} from './load.js';
+import {api} from './request.js';
 
 // Times in nanoseconds are too large for a Number, but their differences are not.
 const millisBetween = (from, to) => Number(BigInt(to) - BigInt(from)) / 1e6;
@@ -20,15 +22,20 @@ const recentTraces = () => listing('recent', 'Recent traces', STORED_PACE, async
 });
 
 export function traces(place, {permissions}) {
-  const id = h('input', {id: 'trace-id', required: true, autocomplete: 'off', spellcheck: 'false'});
-  const open = (event) => {
-    event.preventDefault();
-    location.hash = href('trace', /[0-9a-f]{32}/.exec(id.value.toLowerCase())?.[0] ?? id.value);
-  };
-  place.append(h('section', null, h('h2', null, 'Find a trace'), h('form', {role: 'search', onsubmit: open},
-    h('label', null, 'A trace ID, or a traceparent', id), h('button', {type: 'submit', class: 'main'}, 'Open')),
-  !permissions.admin && quiet('Spans name actors, so listing all traces needs the admin permission.')));
-  return pageOf(place, ...(permissions.admin ? [recentTraces()] : []));
+  const address = (text) => href('trace', /[0-9a-f]{32}/.exec(text.toLowerCase())?.[0] ?? text);
+  place.append(h('section', null, h('h2', null, 'Find a trace'),
+    searchForm('A trace ID, or a traceparent', field('trace-id', {required: true}), address, submit('Open', {class: 'main'})),
+    !permissions.admin && quiet('Spans name actors, so listing all traces needs the admin permission.')));
+  if (permissions.admin) place.append(recentTraces().element);
+}
+
+// The span of a gRPC method or an HTTP route has its parent in the caller. Any other span needs one in the cluster.
+function incompleteness(spans) {
+  const ids = new Set(spans.map((span) => span.span_id));
+  const orphans = spans.filter(({name, parent_span_id: parent}) => parent && !ids.has(parent) && !name.includes('/'));
+  return orphans.length > 0 && h('p', {class: 'warn', id: 'incomplete'},
+    `This trace is incomplete: no node has the parent of ${counted(orphans.length, 'span', 'spans')}. `,
+    'A parent may still be running, belong to your own program, or have been replaced by later spans or lost in a restart.');
 }
 
 // Returns pairs of a span and its depth, each parent before its children. The spans come in the order of their start.
@@ -66,17 +73,14 @@ function timeline(spans) {
       h('dl', null, facts.map(([name, value]) => [h('dt', null, name), h('dd', null, name === 'troupe.actor' && value.includes(':') ? link('actor', value) : mono(value))])));
   };
   return [quiet(`${counted(spans.length, 'span', 'spans')} in ${millis(total)}, from `, dateTime(start / 1_000_000n), '. Select one for its details.'),
-    h('div', {id: 'spans'}, inTreeOrder(spans).map(row))];
+    incompleteness(spans), h('div', {id: 'spans'}, inTreeOrder(spans).map(row))];
 }
 
-export function trace(place, user, id) {
-  const body = h('div', null, quiet('Loading…'));
-  place.append(h('section', null, heading(h('a', {href: '#traces'}, 'Traces'), id), body));
-  const refresh = poll(place, PACE, () => api('trace', {trace_id: id}), (found) => show(body,
-    found.spans.length > 0 ? timeline(found.spans) : quiet('No node has a span of this trace. It was not sampled, or later spans have replaced it.'),
-    unreachable(found.unreachable_nodes)),
-  (error) => show(body, h('p', {class: 'bad'}, error.message)));
-  return (topic) => {
-    if (topic === undefined) refresh();
-  };
+async function traceView(id) {
+  const {spans, unreachable_nodes: missing} = await api('trace', {trace_id: id});
+  return [spans.length > 0 ? timeline(spans) : quiet('No node has a span of this trace. It was not sampled, or later spans have replaced it.'),
+    unreachable(missing)];
 }
+
+export const trace = (place, user, id) =>
+  place.append(h('section', null, heading(h('a', {href: '#traces'}, 'Traces'), id), loader(PACE, () => traceView(id)).element));

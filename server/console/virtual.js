@@ -1,6 +1,7 @@
 // The application's actor types: who runs them, what waits for them, and what has failed. Looking activates nothing.
-import {alarming, api, h, href, link, number, quiet, table, unreachable} from './dom.js';
-import {PACE, listing, pageOf} from './listing.js';
+import {alarming, field, h, href, link, number, quiet, searchForm, submit, table, unreachable} from './dom.js';
+import {PACE, listing} from './load.js';
+import {api} from './request.js';
 import {canMonitor} from './session.js';
 
 // The Messaging page shows these.
@@ -39,13 +40,9 @@ export const typeListing = (title) => listing('types', title, PACE, async () => 
 });
 
 export function virtual(place, user) {
-  const wanted = h('input', {id: 'wanted', required: true, autocomplete: 'off', spellcheck: 'false'});
-  const open = (event) => {
-    event.preventDefault();
-    location.hash = wanted.value.includes(':') ? href('actor', wanted.value) : href('type', wanted.value.trim());
-  };
-  const update = pageOf(place, ...(canMonitor(user) ? [typeListing('Actor types')] : []));
-  place.append(h('section', null, h('h2', null, 'Find an actor'), h('form', {role: 'search', onsubmit: open},
-    h('label', null, 'A type, or TYPE:ID', wanted), h('button', {type: 'submit', class: 'main'}, 'Open'))));
-  return update;
+  // A pasted name often brings a space along, and a call to that name would create another actor.
+  const address = (text) => href(text.includes(':') ? 'actor' : 'type', text.trim());
+  if (canMonitor(user)) place.append(typeListing('Actor types').element);
+  place.append(h('section', null, h('h2', null, 'Find an actor'),
+    searchForm('A type, or TYPE:ID', field('wanted', {required: true}), address, submit('Open', {class: 'main'}))));
 }

@@ -1,12 +1,14 @@
 // One virtual actor: its state, dead letters, reminders, queues and events, and a form to call it. The run of a workflow
 // also gets the section of workflow_run.js.
+import {act} from './action.js';
 import {callForm} from './call_form.js';
-import {deadLetterActions, deadLetterTable, payload, shortName, undecoded} from './dead_letters.js';
-import {alarming, api, button, bytes, confirmed, dateTime, figures, h, heading, jsonBlock, link, number, period, quiet, show, span,
-  statusLine, table, tell} from './dom.js';
+import {deadLetterTable, payload, shortName, undecoded} from './dead_letters.js';
+import {alarming, button, code, dateTime, figures, h, heading, link, number, period, quiet, show, span, statusLine, table} from './dom.js';
 import {larger, positionOf, sequenceAt} from './gaps.js';
-import {PACE, STORED_PACE, poll} from './listing.js';
+import {PACE, loader} from './load.js';
+import {api} from './request.js';
 import {canManage, canMonitor} from './session.js';
+import {jsonBlock} from './value.js';
 import {readType} from './virtual.js';
 import {readRun, runView} from './workflow_run.js';
 
@@ -42,8 +44,8 @@ function summary(actor) {
 function state({durable, state: stored, written_ms: written, journal}) {
   if (!durable) return quiet('This type keeps its state only in memory.');
   if (!stored) return quiet(journal ? 'No state snapshot yet.' : 'No state is stored.');
-  return [stored.json ? jsonBlock(stored.json) : undecoded(stored),
-    quiet(`${stored.type === 'json' ? 'JSON' : stored.type}, schema version ${stored.schema_version}, ${bytes(stored.size_bytes)}`,
+  return [stored.json ? jsonBlock(stored.json, 'state') : undecoded(stored),
+    quiet(`${stored.type === 'json' ? 'JSON' : stored.type}, schema version ${stored.schema_version}`,
       journal && `, as of event ${number(journal.snapshot)}`, '. Last commit: ', dateTime(written), '.')];
 }
 
@@ -53,13 +55,13 @@ function queues({inbox, outbox}) {
   return table(['Queue', '#Messages', '#Oldest', '#Failures', 'Last error'], [row('Inbox', inbox), row('Outbox', outbox)]);
 }
 
-// A refresh reuses the button, so it carries the message's number in an attribute.
-function heldUp(inbox, manages) {
-  if (!inbox?.blocked && !(inbox?.failures > 0)) return false;
+// A message that its handler has postponed has an error, but no failures.
+function heldUp({inbox}, skip) {
+  if (!inbox?.blocked && !(inbox?.size > 0 && inbox.last_error)) return false;
+  const how = inbox.blocked ? 'is blocked by' : inbox.failures > 0 ? 'is retrying' : 'has postponed';
   return h('p', {class: 'notice', id: 'held-up'},
-    h('span', null, h('strong', null, inbox.blocked ? 'The inbox is blocked by ' : 'The inbox is retrying ', shortName(inbox.first_message), ': '),
-      inbox.last_error),
-    manages && button('Skip message…', {class: 'danger', 'data-skip': inbox.first_number}));
+    h('span', null, h('strong', null, `The inbox ${how} `, shortName(inbox.first_message), ': '), inbox.last_error),
+    skip && button('Skip message…', {class: 'danger', onclick: () => skip(inbox.first_number)}));
 }
 
 function reminders(actor) {
@@ -72,17 +74,18 @@ function reminders(actor) {
     return [dateTime(ms), ' ', seconds >= 0 ? h('span', {class: 'quiet'}, `in ${span(seconds)}`) : h('span', {class: 'warn'}, 'overdue')];
   };
   return table(['Name', 'Message', 'Due', 'Repeats'],
-    actor.reminders.map((each) => [h('code', null, each.name), shortName(each.message),
+    actor.reminders.map((each) => [code(each.name), shortName(each.message),
       each.error ? h('span', {class: 'bad'}, `cannot be scheduled: ${each.error}`) : due(each.due_ms), repeats(each)]));
 }
 
-function journalPage(journal, events) {
+// `turnTo` takes the number of the first event to show, or null for the newest events.
+function journalPage(journal, events, turnTo) {
   const {first, last} = journal;
   const [from, to] = [events[0], events.at(-1)].map((entry) => Number(entry?.sequence));
   return [table(['#Number', 'Time', 'Event'], events.map((entry) => [number(entry.sequence), dateTime(entry.time_ms), payload(entry.event)])),
     h('p', {class: 'bar'}, h('span', {class: 'quiet'}, `Events ${number(first)} to ${number(last)} are kept.`),
-      from > Number(first) && button('Older', {'data-events': eventBefore(journal, from, ROWS)}),
-      to < Number(last) && [button('Newer', {'data-events': to + 1}), button('Newest', {'data-events': 'newest'})])];
+      from > Number(first) && button('Older', {onclick: () => turnTo(eventBefore(journal, from, ROWS))}),
+      to < Number(last) && [button('Newer', {onclick: () => turnTo(to + 1)}), button('Newest', {onclick: () => turnTo(null)})])];
 }
 
 // A section that is hidden while it has no content.
@@ -99,63 +102,46 @@ function part(id, title, ...below) {
 export function virtualActor(place, user, name) {
   const manages = canManage(user, name);
   const type = name.split(':')[0];
-  const top = h('div', null, quiet('Loading…'));
-  const deleted = statusLine('deleted');
-  const skipped = statusLine('skipped');
+  const changed = statusLine('changed');
   const replayed = statusLine('replayed');
-  const remove = button('Delete…', {class: 'danger', id: 'delete', hidden: true});
+  const remove = button('Delete…', {class: 'danger', id: 'delete', hidden: true, onclick: deleteActor});
   const parts = {run: part('run', 'Workflow run'), state: part('state', 'State'), letters: part('dead-letters', 'Dead letters', replayed),
     reminders: part('reminders', 'Reminders'), queues: part('queues', 'Queues'), journal: part('journal', 'Events')};
 
+  function deleteActor() {
+    const question = ['Delete', 'the state, events, reminders, waiting messages and dead letters of ', code(name)];
+    act(changed, {subject: name, doing: 'Deleting…', question}, async () => {
+      const {deleted} = await api('virtual/delete', {actor: name}, {method: 'POST'});
+      return [`${deleted ? 'The actor was deleted' : 'The actor has nothing stored any more'}. Its next message finds a fresh state.`, 'good'];
+    });
+  }
+  function skipMessage(skip) {
+    act(changed, {subject: name, doing: 'Skipping…', question: ['Skip', `message ${skip}, the first in the inbox of `, code(name)]}, async () => {
+      const {count} = await api('virtual/replay', {actor: name, skip}, {method: 'POST'});
+      return [count > 0 ? `Message ${skip} is now a dead letter.` : `Message ${skip} was a request, and its sender gets ABORTED.`, 'good'];
+    });
+  }
   let eventsFrom = null;
-  const refresh = poll(place, PACE, () => readActor(name, eventsFrom), ({actor, events, letters, run}) => {
-    show(top, [summary(actor), heldUp(actor.inbox, manages)]);
-    remove.hidden = !manages || Number(actor.version) === 0;
-    parts.run.draw(run && runView(run));
-    parts.state.draw(state(actor));
-    parts.letters.draw(letters.length === 0 ? replayed.textContent && quiet('No dead letters.') : [deadLetterTable(letters, manages, false),
-      letters.length < actor.dead_letters && quiet(`The oldest ${letters.length} of ${number(actor.dead_letters)} are shown.`)]);
-    parts.reminders.draw(actor.reminders.length > 0 && reminders(actor));
-    parts.queues.draw(actor.inbox && actor.outbox && queues(actor));
-    parts.journal.draw(actor.journal && journalPage(actor.journal, events));
-  }, (error) => show(top, h('p', {class: 'bad'}, error.message)));
+  function turnTo(from) {
+    eventsFrom = from;
+    described.refresh();
+  }
 
-  const form = callForm(name, canMonitor(user), refresh);
-  const refreshMessages = poll(place, STORED_PACE, () => readType(type, user), (found) => form.offer(found?.messages ?? []));
+  const described = loader(PACE, () => readActor(name, eventsFrom), ({actor, events, letters = [], run} = {}) => {
+    remove.hidden = !manages || !(actor?.version > 0);
+    parts.run.draw(run && runView(run));
+    parts.state.draw(actor && state(actor));
+    parts.letters.draw(letters.length === 0 ? replayed.textContent && quiet('No dead letters.') : [deadLetterTable(letters, {actor: name}, manages, replayed),
+      letters.length < actor.dead_letters && quiet(`The oldest ${letters.length} of ${number(actor.dead_letters)} are shown.`)]);
+    parts.reminders.draw(actor?.reminders.length > 0 && reminders(actor));
+    parts.queues.draw(actor?.inbox && actor.outbox && queues(actor));
+    parts.journal.draw(actor?.journal && journalPage(actor.journal, events, turnTo));
+    return actor && [summary(actor), heldUp(actor, manages && skipMessage)];
+  }, place);
+
+  const form = callForm(name, canMonitor(user), async () => (await readType(type, user))?.messages);
   const title = heading(h('a', {href: '#virtual'}, 'Actors'), link('type', type), name);
   title.append(remove);
-  place.append(h('section', {id: 'summary'}, title, top, deleted, skipped), parts.run.element, parts.letters.element,
-    h('div', {class: 'columns'}, parts.state.element, form.element), parts.reminders.element, parts.queues.element, parts.journal.element);
-
-  deadLetterActions(parts.letters.element, {actor: name}, replayed, refresh);
-  parts.journal.element.addEventListener('click', ({target: {dataset}}) => {
-    if (!dataset.events) return;
-    eventsFrom = dataset.events === 'newest' ? null : dataset.events;
-    refresh();
-  });
-  top.addEventListener('click', async ({target: {dataset: {skip}}}) => {
-    if (!skip || !(await confirmed('Skip', `message ${skip}, the first in the inbox of `, h('code', null, name)))) return;
-    try {
-      const {count} = await api('virtual/replay', {actor: name, skip}, {method: 'POST'});
-      tell(skipped, count > 0 ? `Message ${skip} is now a dead letter.` : `Message ${skip} was a request, and its sender gets ABORTED.`, 'good');
-    } catch (error) {
-      tell(skipped, error.message, 'bad');
-    }
-    refresh();
-  });
-  remove.addEventListener('click', async () => {
-    if (!(await confirmed('Delete', 'the state, events, reminders, waiting messages and dead letters of ', h('code', null, name)))) return;
-    try {
-      const outcome = await api('virtual/delete', {actor: name}, {method: 'POST'});
-      tell(deleted, outcome.deleted ? 'The actor was deleted. Its next message finds a fresh state.' : 'Nothing was stored.', 'good');
-    } catch (error) {
-      tell(deleted, error.message, 'bad');
-    }
-    refresh();
-  });
-  return (topic) => {
-    if (topic !== undefined) return;
-    refresh();
-    refreshMessages();
-  };
+  place.append(h('section', {id: 'summary'}, title, described.element, changed), parts.run.element, parts.letters.element,
+    h('div', {class: 'columns'}, parts.state.element, form), parts.reminders.element, parts.queues.element, parts.journal.element);
 }

@@ -1,5 +1,7 @@
 // The run of a workflow, on its actor's page: its steps, their results, and what it is waiting for.
-import {api, counted, cut, dateTime, figures, h, link, mono, number, quiet, span, table} from './dom.js';
+import {counted, dateTime, figures, h, link, mono, number, quiet, span, table} from './dom.js';
+import {api} from './request.js';
+import {jsonBrief} from './value.js';
 
 const FINISHED = new Map([['COMPLETED', 'good'], ['FAILED', 'bad'], ['CANCELLED', 'warn']]);
 // The names of gRPC's status codes, by their numbers.
@@ -22,9 +24,9 @@ export async function readRun({actor, is_run: isRun}) {
   }
 }
 
-const value = (json) => h('code', {class: 'brief'}, cut(json || 'null'));
+const value = (json) => jsonBrief(json || 'null');
 const bad = (...text) => h('span', {class: 'bad'}, text);
-const errorText = ({code, message}) => cut([CODES[code], message].filter(Boolean).join(': '));
+const errorText = ({code, message}) => [CODES[code], message].filter(Boolean).join(': ');
 
 function deadline(ms) {
   const seconds = (ms - Date.now()) / 1000;

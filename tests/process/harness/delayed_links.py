@@ -15,6 +15,7 @@ class DelayedLinks:
     def __init__(self):
         self.round_trip = 0.0  # In seconds. A change also applies to open connections.
         self.blocked_greeting = None  # A connection that began with these bytes ends when it next carries data.
+        self.blocked_content = None  # A connection ends instead of carrying data that contains these bytes.
         self._servers = []
         self._connections = set()
         self._loop = asyncio.new_event_loop()
@@ -64,6 +65,8 @@ class DelayedLinks:
         while data := await reader.read(MAX_READ_BYTES):
             first = first or data
             if self.blocked_greeting and first.startswith(self.blocked_greeting):
+                raise ConnectionResetError
+            if self.blocked_content is not None and self.blocked_content in data:
                 raise ConnectionResetError
             await in_flight.put((self._loop.time() + self.round_trip / 2, data))
         await in_flight.put(None)

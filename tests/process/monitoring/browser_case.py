@@ -4,6 +4,7 @@ import base64
 import hashlib
 import json
 import os
+import pathlib
 import subprocess
 import time
 
@@ -12,6 +13,7 @@ from https_client import HttpsCase
 from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
@@ -56,6 +58,15 @@ const cut = [...document.querySelectorAll('.wide')].filter((each) => each.scroll
 return [document.documentElement.scrollWidth, cut.map((each) => each.textContent.slice(0, 60))];
 """
 
+# Whether one of the elements has the text, and lies in the window with nothing on top of it.
+IN_VIEW = """
+return [...document.querySelectorAll(arguments[0])].some((each) => {
+  const {left, top, height} = each.getBoundingClientRect();
+  const onTop = document.elementFromPoint(left + 2, top + Math.min(height / 2, 10));
+  return each.textContent.includes(arguments[1]) && each.contains(onTop);
+});
+"""
+
 
 class BrowserCase(node.NodeTest):
     def start_browser(self, *flags):
@@ -91,6 +102,23 @@ class BrowserCase(node.NodeTest):
 
     def await_texts(self, css, *texts):
         node.wait_until(f"{css} is {texts}", lambda: self.texts(css) == texts)
+
+    def await_in_view(self, css: str, text: str) -> None:
+        node.wait_until(f"{css} with '{text}' is in view", lambda: self.browser.execute_script(IN_VIEW, css, text))
+
+    def await_field(self, css: str, text: str) -> None:
+        script = "return document.querySelector(arguments[0])?.value"
+        node.wait_until(f"{css} has '{text}'", lambda: self.browser.execute_script(script, css) == text)
+
+    def double_click(self, css: str, text: str = "") -> None:
+        """The second click comes 150 ms later, and hits whatever is under the pointer by then."""
+        ActionChains(self.browser).move_to_element(self.find(css, text)).click().pause(0.15).click().perform()
+
+    def download(self, button: str, name: str) -> bytes:
+        self.browser.execute_cdp_cmd("Page.setDownloadBehavior", {"behavior": "allow", "downloadPath": self.directory})
+        self.find(button, "Download").click()
+        saved = pathlib.Path(self.directory, name)
+        return node.wait_until(name + " is saved", lambda: saved.exists() and saved.read_bytes())
 
     def set_theme(self, theme):
         features = [{"name": "prefers-color-scheme", "value": theme}]

@@ -1,7 +1,6 @@
 """The console's pages for users' data, in Chromium: topics, workflows, state pools, keyspaces, and the pages' URLs."""
 
 import json
-import pathlib
 import urllib.parse
 
 import claims
@@ -86,14 +85,11 @@ class TopicTest(DataCase):
         for sequence in 1, 2:
             self.open(f"topic/log?record={sequence}")
             self.await_texts("#record pre", previews[sequence - 1])
-            self.find("#value-notes", "shown with escapes")
+            self.find(".value-notes", "shown with escapes")
         self.open("topic/log?record=4")
-        self.await_texts("#value-notes", "510,000 bytes. Only the first 19,998 are shown.")
+        self.await_texts(".value-notes", "510,000 bytes. Only the first 19,998 are shown.")
         self.await_texts("#record pre", "€" * 6666)
-        self.browser.execute_cdp_cmd("Page.setDownloadBehavior", {"behavior": "allow", "downloadPath": self.directory})
-        self.find("#download").click()
-        saved = pathlib.Path(self.directory, "record-4.bin")
-        node.wait_until("the whole record is saved", lambda: saved.exists() and saved.read_bytes() == large)
+        self.assertEqual(self.download(".download", "message-4.bin"), large)
         self.assert_no_complaints()
 
     def test_a_feed_is_shown_with_its_target_and_why_it_is_paused(self):
@@ -122,24 +118,24 @@ class TopicTest(DataCase):
         self.find("#records .pager a", "Older").click()
         self.await_records(6, 25)
         self.open("topic/log?record=100")
-        self.find("#topic", "No record has this number")
+        self.find("#topic", "No message has this number")
 
     def test_missing_records_are_explained(self):
         self.create("log", [], max_messages=5)
         self.open("topic/log")
-        self.find("#records", "No records are stored.")
+        self.find("#records", "No messages are stored.")
         self.topics.CommitCursor(topics_pb2.CommitCursorRequest(topic="log", consumer="slow", next=1))
         self.append("log", [b"x"] * 12)
         self.find("#records .refresh").click()
         self.await_records(8, 12)
         self.find("#from").send_keys("2", Keys.ENTER)
-        self.find("#records", "The records before 8 have been deleted.")
+        self.find("#records", "The messages before 8 have been deleted.")
         self.await_texts("#consumers [data-label=Lost]", "7")
         for address, text in (
-            ("log?record=2", "This record has been deleted."),
-            ("log?record=13", "This record does not exist yet."),
+            ("log?record=2", "This message has been deleted."),
+            ("log?record=13", "This message does not exist yet."),
             ("log?record=0", "A sequence number is"),
-            (f"log?from={LARGEST}", f"No records from {LARGEST:,} on."),
+            (f"log?from={LARGEST}", f"No messages from {LARGEST:,} on."),
         ):
             self.open("topic/" + address)
             self.find("#topic", text)
@@ -322,15 +318,16 @@ class AddressTest(DataCase):
         # A question mark that begins no parameter stays a part of the prefix.
         self.open("keys/why?not")
         self.find("#new").click()
+        self.find("#value").send_keys("because")
         self.find("#save").click()
         self.find("#result", "Saved")
         self.assertEqual(self.browser.current_url, self.page + "#keys/why%3Fnot?key=why%3Fnot")
         self.find("#delete").click()
         self.find("#delete-now").click()
-        self.find("#listed", "was deleted")
+        self.find("#outcomes", "was deleted")
         self.assertEqual(self.browser.current_url, self.page + "#keys/why%3Fnot")
         self.browser.back()
-        self.find("#listed.bad")
+        self.find("#editor .bad", "does not exist")
         self.await_editor(None)
 
     def test_an_open_actor_survives_reload_and_back(self):

@@ -144,7 +144,7 @@ class OperationTest(OrderServiceCase):
         self.keep_picture("blocked", "actor")
         self.find("#held-up button").click()
         self.find("#skip-now").click()
-        self.find("#skipped", "is now a dead letter")
+        self.find("#changed", "is now a dead letter")
         self.find("#state", '"available": 15')
         self.find("#dead-letters tr", "skipped by an operator")
         self.assert_no_complaints()
@@ -215,7 +215,7 @@ class LostQuorumTest(OrderServiceCase):
         self.n1.kill()
         n2.kill()
         self.find("#workers-unknown", "n1, n2")
-        self.assertEqual(self.browser.find_elements(By.CSS_SELECTOR, "#no-worker, [data-forget]"), [])
+        self.assertEqual(self.browser.find_elements(By.CSS_SELECTOR, "#no-worker, #forget"), [])
 
 
 class SizeTest(BrowserCase):

@@ -93,22 +93,24 @@ class ConsoleTest(BrowserCase):
         # Somebody else is quicker.
         self.cli("set", "color", "green")
         self.write("yellow")
-        self.find("#result", "Another client changed this key: the version is 3, not 2. Nothing was written.")
+        self.find("#result", "Another client changed this key. Nothing was written.")
+        self.find("#conflict", "Version 3")
         self.assertEqual(self.cli("get", "color"), "green\n")
         self.find("#reload").click()
-        node.wait_until("the present value is shown", lambda: self.find("#value").get_attribute("value") == "green")
+        self.find("#discard-now").click()
+        self.await_field("#value", "green")
         self.write("yellow")
         self.find("#result", "Saved as version")
         self.assertEqual(self.cli("get", "color"), "yellow\n")
         # Bytes that are no text are shown as such, and stay what they are.
         self.find("#found button", "bytes").click()
-        node.wait_until("the bytes are shown", lambda: self.find("#value").get_attribute("value") == r"\x00\xff\\")
+        self.await_field("#value", r"\x00\xff\\")
         self.write(r"\x01\xfe\\n")
         self.find("#result", "Saved as version")
         self.assertEqual(self.n1.kv.Get(kv_pb2.GetRequest(key=b"bytes"), timeout=node.DEADLINE).value, b"\1\xfe\\n")
         self.find("#delete").click()
         self.find("#delete-now").click()
-        self.find("#keys .answer", "bytes was deleted.")
+        self.find("#outcomes", "bytes: The key was deleted.")
         self.assertEqual(self.cli("list", "--keys-only"), "color\n")
         # What is being typed outlives a look at another page. A browser would take .. out of a path.
         self.find("#new").click()
@@ -128,6 +130,7 @@ class ConsoleTest(BrowserCase):
         self.open("keys")
         self.find("#found button", "service").click()
         self.write("new")
+        self.find("#save-now").click()
         self.find("#result", "Saved as version")
         saved = json.loads(self.cli("get", "service", "-o", "json"))
         self.assertEqual((saved["value"], saved.get("lease")), ("new", lease))
@@ -426,8 +429,8 @@ class MessagingTest(BrowserCase):
         for section in ("subscriptions", "topics", "worker-pools", "state-pools"):
             self.find("#" + section, "orders")
         self.assertEqual(self.rows("topics"),
-                         [["orders", "40", "0 bytes", "1,000,000 messages, 7 d, 5.0 MB", "shipping", "29", "12"],
-                          ["", "", "", "", "billing", "41", "0"]])
+                         [["orders", "40", "0 bytes", "1,000,000 messages, 7 d, 5.0 MB", "shipping", "29", "12", "0"],
+                          ["", "", "", "", "billing", "41", "0", "0"]])
         self.assertEqual(self.rows("subscriptions"), [["orders.#", "orders", "billing", "n1", "0", "0", "0 bytes"]])
         self.assertEqual(self.rows("worker-pools"), [["orders", "0", "0", "0", "3", "0", "0"]])
         self.assertEqual(self.rows("state-pools"), [["orders", "1", "14 bytes", "1.0 kB"]])
@@ -468,7 +471,7 @@ class MessagingTest(BrowserCase):
         self.assertLess(len(self.rows("state-pools")), 80)
         more.click()
         node.wait_until("all pools are shown", lambda: len(self.rows("state-pools")) == 80)
-        self.assertFalse(more.is_displayed())
+        self.assertEqual(self.texts("#state-pools .more"), ())
 
 
 class LoginTest(LoginCase):
@@ -486,7 +489,7 @@ class LoginTest(LoginCase):
         self.open("traces")
         self.find("#traces", "needs the admin permission")
         self.open("keys")
-        self.find("#keys .answer", "user alice may not read")
+        self.find("#keys .bad", "user alice may not read")
 
         with open(self.cert_file("n1.crt"), "w") as certificate:
             certificate.write("not a certificate")

@@ -148,6 +148,10 @@ class LockRun {
     if (!contended || !absl::IsDeadlineExceeded(entry.status())) {
       return print_.Failed(entry.status(), Effect::kReads);
     }
+    if (!holder_.has_value()) {
+      const auto state = api_.locks().Holder(claim_.name, timeout_);
+      if (state.ok()) holder_ = state->holder;
+    }
     return print_.Error(
         holder_.has_value() ? "gave up waiting: " + HeldBy() : FailureText(entry.status(), Effect::kReads),
         ExitCode::kNotAcquired);

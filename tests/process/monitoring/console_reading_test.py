@@ -92,6 +92,11 @@ class ReadingTest(SharedReading, DirectCase):
             self.find("#sentence", "Unknown")
             self.assertEqual(self.texts("#sentence .good"), ())
         self.find("#sentence .good", "Healthy")
+        # A node that hangs closes no connection.
+        self.n1.pause()
+        self.find("#sentence", "Unknown")
+        self.n1.resume()
+        self.await_texts("#offline:not([hidden])")
 
     def test_pages_that_were_opened_during_an_outage_load_after_it(self) -> None:
         self.open("overview")

@@ -3,7 +3,7 @@ import {act} from './action.js';
 import {escaped, sameBytes, unescaped} from './bytes.js';
 import {button, code, dateTime, field, h, parsePeriod, quiet, show, statusLine, tell} from './dom.js';
 import {guardDraft} from './draft.js';
-import {deleteKey, saveKey} from './stored_key.js';
+import {deleteKey, readKey, saveKey} from './stored_key.js';
 import {valueBar, valueBlock} from './value.js';
 import {valueField} from './value_field.js';
 
@@ -11,6 +11,8 @@ const CHANGES = {PUT: 'was changed', DELETE: 'was deleted', EXPIRE: 'expired'};
 
 const facts = ({version, end, lease}) =>
   `Version ${version}${end ? `, expires at ${dateTime(end).textContent}` : ''}${lease ? ', attached to a lease' : ''}.`;
+const TAKES_LOCK = ' although it is attached to a lease, and take the lock from any program that holds this key';
+const changeTo = (state) => (state ? 'Another client changed this key' : 'This key was deleted, or has expired');
 // A field cannot mark a space at its edge.
 const fieldText = (key) => escaped(key).replace(/^ | $/g, '\\x20');
 
@@ -60,7 +62,7 @@ export function keyEditor(key, base, {created, deleted, reload}) {
     tell(outdated, '');
     if (!saved) {
       showConflict(target, state);
-      const why = !state ? 'This key was deleted, or has expired' : base ? 'Another client changed this key' : 'This key already exists';
+      const why = state && !base ? 'This key already exists' : changeTo(state);
       return [`${why}. ${doubts.length > 0 ? 'Your earlier attempt may have been written before that' : 'Nothing was written'}.`, 'bad'];
     }
     if (!base) created(target);
@@ -70,16 +72,23 @@ export function keyEditor(key, base, {created, deleted, reload}) {
     return [`Saved as version ${state.version}.`, 'good'];
   }
 
+  // The user may have chosen Save to put back the value that another client has replaced.
+  async function compareWithStored() {
+    const current = await readKey(key);
+    if (current?.version === base.version) return ['The value is unchanged, so nothing was written.'];
+    showConflict(key, current);
+    return [`${changeTo(current)}. Nothing was written.`, 'bad'];
+  }
+
   // `over` is the state to replace.
   function save(over) {
-    if (base && over === base && !isUnsaved()) return tell(result, 'The value is unchanged, so nothing was written.');
-    const question = over?.lease &&
-      ['Save', code(name.value), ' although it is attached to a lease, and take the lock from any program that holds this key'];
+    if (base && over === base && !isUnsaved()) return act(result, {subject: name.value, doing: 'Comparing…'}, compareWithStored);
+    const question = over?.lease && ['Save', code(name.value), TAKES_LOCK];
     act(result, {subject: name.value, doing: 'Saving…', question}, () => write(over).finally(draw));
   }
 
   function remove() {
-    const question = ['Delete', code(escaped(key)), isUnsaved() && ' and what you have typed'];
+    const question = ['Delete', code(escaped(key)), isUnsaved() && ' and what you have typed', base.lease && TAKES_LOCK];
     act(result, {subject: escaped(key), doing: 'Deleting…', question}, async () => {
       const current = await deleteKey(key, base);
       if (current) showConflict(key, current);

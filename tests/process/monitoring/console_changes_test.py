@@ -218,6 +218,15 @@ class DraftTest(SharedDrafts, DirectCase):
         self.find("#result", "Saved as version")
         self.assertEqual(self.get("app/a")[0], "old mine")
 
+    def test_saving_without_an_edit_shows_that_the_stored_value_is_another(self) -> None:
+        self.edit("")
+        self.put("app/a", "theirs")
+        self.find("#save").click()
+        self.find("#conflict", "theirs")
+        self.find("#overwrite").click()
+        self.find("#result", "Saved as version")
+        self.assertEqual(self.get("app/a")[0], "old")
+
     def test_the_back_button_asks_before_it_discards_a_draft(self) -> None:
         self.edit("")
         self.find("#found button", "b").click()
@@ -244,6 +253,9 @@ class DraftTest(SharedDrafts, DirectCase):
         self.find("#value").send_keys("x")
         self.find("#save").click()
         self.find("#question", "lease")
+        self.find("dialog button", "Cancel").click()
+        self.find("#delete").click()
+        self.find("#question", "take the lock")
         self.find("dialog button", "Cancel").click()
         self.assertEqual(self.get(key.key.decode())[1], key.version)
         self.assertIsNone(job.poll())

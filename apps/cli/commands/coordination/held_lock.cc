@@ -23,7 +23,8 @@ bool HeldLock::must_stop() const { return taken_away() || TimeSinceBoot() >= sch
 std::string HeldLock::WhyLost() const {
   // After the deadline, an expiry is the likelier reason for a missing key.
   if (taken_away() && TimeSinceBoot() < keeper_.deadline()) {
-    return absl::StrCat("lease ", FormatLeaseId(entry().lease), " was revoked, or the lock's key was deleted");
+    return absl::StrCat("lease ", FormatLeaseId(entry().lease),
+                        " was revoked, or the lock's key was deleted or overwritten");
   }
   const std::string expired = absl::StrCat("lease ", FormatLeaseId(entry().lease),
                                            " was not renewed in time for its TTL of ", absl::FormatDuration(ttl_));

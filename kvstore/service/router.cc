@@ -307,7 +307,7 @@ void Router::OnNewLeader(ShardId shard) {
 
 absl::Status Router::NobodyServed(ShardId shard, const absl::Status& why) const {
   absl::Status status =
-      absl::UnavailableError(absl::StrCat(routes_.Describe(shard), " (", CauseOfRefusal(why), "); nothing was done"));
+      absl::UnavailableError(absl::StrCat(routes_.Describe(shard, CauseOfRefusal(why)), "; nothing was done"));
   const std::vector<std::string> missing = routes_.MissingForQuorum(shard);
   if (missing.empty()) return status;
   kv::v1::NoQuorum details;

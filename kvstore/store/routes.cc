@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/replica/links/raft_links.h"
@@ -312,6 +313,11 @@ std::string Routes::Describe(ShardId shard) const {
     absl::StrAppend(&text, ", of which ", absl::StrJoin(copies.missing, ", "), " cannot be reached");
   }
   return text;
+}
+
+std::string Routes::Describe(ShardId shard, absl::string_view cause) const {
+  const std::string text = Describe(shard);
+  return absl::StartsWith(text, cause) ? text : absl::StrCat(text, " (", cause, ")");
 }
 
 }  // namespace troupe

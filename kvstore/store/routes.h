@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "actor/base/mutex.h"
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/shard_map.h"
@@ -119,6 +120,8 @@ class Routes {
   std::string NodeNameOf(raft::ReplicaId replica) const;
   // For people: which of the shard's copies lead, or why none does.
   std::string Describe(ShardId shard) const;
+  // The same, with the cause of a refusal in parentheses unless the description says that already.
+  std::string Describe(ShardId shard, absl::string_view cause) const;
 
  private:
   struct alignas(8) ShardCounts {

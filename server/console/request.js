@@ -4,9 +4,6 @@
 // The node answers within 28 s, so only a dead connection takes this long.
 const PATIENCE = 120_000;
 
-// An error of a shard may repeat its beginning in parentheses, as the cause.
-const withoutEcho = (text) => text.replace(/ \(([^()]+)\)/g, (part, cause, at) => (text.slice(0, at).includes(cause) ? '' : part));
-
 // Resolves with the response's `headers`, and its body as `bytes` and as `text()`.
 export async function request(path, options) {
   let response, bytes;
@@ -19,7 +16,7 @@ export async function request(path, options) {
   const text = () => new TextDecoder().decode(bytes).trim();
   if (response.ok) return {headers: response.headers, bytes, text};
   const {error, ...details} = response.headers.get('Content-Type') === 'application/json' ? JSON.parse(text()) : {error: text()};
-  throw Object.assign(new Error(withoutEcho(error)), details, {status: response.status});
+  throw Object.assign(new Error(error), details, {status: response.status});
 }
 
 // Resolves with the response's JSON.

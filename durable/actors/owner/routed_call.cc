@@ -81,8 +81,7 @@ void VirtualRouter::RoutedCall::Attempt(int last, Routes::Tried tried, const abs
   if (!target.ok()) {
     attempts_.EndWithoutEffect();
     const absl::Status& why = refusal.ok() ? target.status() : refusal;
-    return RetryLater(attempt, Undelivered(CallError::HOST_UNAVAILABLE,
-                                           absl::StrCat(routes().Describe(shard), " (", CauseOf(why), ")")));
+    return RetryLater(attempt, Undelivered(CallError::HOST_UNAVAILABLE, routes().Describe(shard, CauseOf(why))));
   }
   term_ = target->term.value();
   if (span_) {

@@ -14,6 +14,9 @@ namespace {
 
 using MoveReason = ReplicaMove::Reason;
 
+// A replica that takes a smaller part of its disk frees nothing worth a move.
+constexpr double kMinShareWorthMoving = 0.001;
+
 size_t MapGroupSize(const ClusterMap& map, const NodeConditions& conditions) {
   std::set<std::string_view> names;  // a node that changes its directory is in the map twice
   size_t healthy = 0;
@@ -72,7 +75,7 @@ class MovePlanner {
     uint32_t number = 0;
     int zone = 0;
     Liveness liveness = Liveness::kUp;
-    bool stores = false;
+    bool stores = false;  // it is a storage node, and is not being decommissioned
     bool full = false;
     bool draining = false;
     bool provisional = false;    // another directory of its name is awaited
@@ -92,7 +95,7 @@ class MovePlanner {
     bool has_quorum = false;
     bool busy = false;  // a move is running or planned, or the shard is splitting
     uint64_t bytes = 0;
-    bool rebalances = false;
+    bool rebalances = false;  // it may move although nothing forces it to; see MayRebalance
     std::vector<Host*> hosts;
 
     bool IsOn(const Host& host) const { return std::ranges::count(hosts, &host) > 0; }
@@ -108,6 +111,12 @@ class MovePlanner {
   bool GiveLargestReplica(Host& source);
   void Balance();
   bool GiveOneReplica(Host& source, const std::vector<Host*>& by_load);
+  // The replica that should move to even out the two hosts' numbers, or null.
+  static Shard* ReplicaToGive(const Host& source, const Host& to);
+  void ExplainEmptyHost(const Host& source, const Host& empty);
+  static bool MayGiveToZoneOf(const Shard& shard, const Host& source, const Host& to);
+  static double MaxFillAfterBalancing(const Host& source);
+  static bool FitsForBalance(const Shard& shard, const Host& source, const Host& to);
   bool MayRebalance(const Shard& shard) const;
   static bool Fits(const Shard& shard, const Host& host);
   static bool KeepsZoneSpread(const Shard& shard, const Host& from, const Host& to);
@@ -301,8 +310,8 @@ void MovePlanner::EvenOutDisks() {
 bool MovePlanner::GiveLargestReplica(Host& source) {
   const bool urgent = source.full || source.disk.Fill() > DiskModel::kNearlyFullFill;
   const double max_fill = source.disk.Fill() - (urgent ? DiskModel::kMinUrgentGain : DiskModel::kMinGain);
-  // Smaller replicas would free nothing worth a move, unless other programs have filled the disk.
-  const double min_share = source.disk.Fill() > 1 ? 0 : 0.001;
+  // If other programs have filled the disk, even the smallest replicas leave it.
+  const double min_share = source.disk.Fill() > 1 ? 0 : kMinShareWorthMoving;
   std::vector<Shard*> by_size = source.shards;
   std::ranges::stable_sort(by_size, std::greater(), &Shard::bytes);
   for (Shard* shard : by_size) {
@@ -353,32 +362,52 @@ bool MovePlanner::GiveOneReplica(Host& source, const std::vector<Host*>& by_load
   for (Host* to : by_load) {
     if (to->shards.size() + 2 > source.shards.size()) return false;
     if (!to->is_candidate() || to->full || closed_zones.contains(to->zone)) continue;
-    Shard* best = nullptr;
-    const Shard* too_large = nullptr;  // the smallest of those
-    const double max_fill = std::max(DiskModel::kComfortableFill, source.disk.Fill() - DiskModel::kMinUrgentGain);
-    bool zone_is_open = false;
-    for (Shard* shard : source.shards) {
-      if (!shard->rebalances || (best != nullptr && shard->busy)) continue;
-      if (!KeepsZoneSpread(*shard, source, *to)) continue;
-      zone_is_open = true;
-      if (shard->IsOn(*to)) continue;
-      if (!Fits(*shard, *to) || to->disk.Fill(shard->bytes) > max_fill) {
-        if (too_large == nullptr || shard->bytes < too_large->bytes) too_large = shard;
-        continue;
-      }
-      best = shard;
-      if (!best->busy) break;
+    if (Shard* const shard = ReplicaToGive(source, *to)) {
+      Move(*shard, &source, to, MoveReason::kBalance);
+      return true;
     }
-    if (!zone_is_open) closed_zones.insert(to->zone);
-    // A node that was added in vain deserves an explanation. One that has taken what it can hold does not.
-    if (best == nullptr && too_large != nullptr && to->shards.empty()) {
-      NoteShortage(*too_large, *to, to->disk.MissingForFill(too_large->bytes, max_fill));
-    }
-    if (best == nullptr) continue;
-    Move(*best, &source, to, MoveReason::kBalance);
-    return true;
+    const auto may_go_there = [&](const Shard* shard) { return MayGiveToZoneOf(*shard, source, *to); };
+    if (std::ranges::none_of(source.shards, may_go_there)) closed_zones.insert(to->zone);
+    if (to->shards.empty()) ExplainEmptyHost(source, *to);
   }
   return false;
+}
+
+// A shard that is busy already is the second choice, because its moves run one after the other.
+MovePlanner::Shard* MovePlanner::ReplicaToGive(const Host& source, const Host& to) {
+  Shard* first_busy = nullptr;
+  for (Shard* shard : source.shards) {
+    if (shard->busy && first_busy != nullptr) continue;
+    if (!MayGiveToZoneOf(*shard, source, to) || shard->IsOn(to) || !FitsForBalance(*shard, source, to)) continue;
+    if (!shard->busy) return shard;
+    first_busy = shard;
+  }
+  return first_busy;
+}
+
+// A node that was added in vain deserves an explanation. One that has taken what it can hold does not.
+void MovePlanner::ExplainEmptyHost(const Host& source, const Host& empty) {
+  const Shard* smallest = nullptr;
+  for (const Shard* shard : source.shards) {
+    if (MayGiveToZoneOf(*shard, source, empty) && (smallest == nullptr || shard->bytes < smallest->bytes)) {
+      smallest = shard;
+    }
+  }
+  if (smallest == nullptr) return;
+  NoteShortage(*smallest, empty, empty.disk.MissingForFill(smallest->bytes, MaxFillAfterBalancing(source)));
+}
+
+bool MovePlanner::MayGiveToZoneOf(const Shard& shard, const Host& source, const Host& to) {
+  return shard.rebalances && KeepsZoneSpread(shard, source, to);
+}
+
+// Above this, a move for space would undo the move.
+double MovePlanner::MaxFillAfterBalancing(const Host& source) {
+  return std::max(DiskModel::kComfortableFill, source.disk.Fill() - DiskModel::kMinUrgentGain);
+}
+
+bool MovePlanner::FitsForBalance(const Shard& shard, const Host& source, const Host& to) {
+  return Fits(shard, to) && to.disk.Fill(shard.bytes) <= MaxFillAfterBalancing(source);
 }
 
 MovePlanner::Host* MovePlanner::Destination(const Shard& shard, const Host* from) {

@@ -19,6 +19,12 @@ SIZE = 160 << 20
 RESERVE = 8 << 20
 FULL = "are full, and "
 
+# Both scripts get the mount point and the free bytes.
+MOUNT_TMPFS = 'mount -t tmpfs -o size="$1" tmpfs "$0"'
+# XFS has a minimum size, so a file takes the excess.
+MOUNT_XFS = """image=$(mktemp -p /dev/shm) && truncate -s $(($1 + (400 << 20))) "$image" && mkfs.xfs -q "$image" &&
+    mount -o loop "$image" "$0" && rm "$image" && fallocate -l $(($(stat -fc '%a * %S' "$0") - $1)) "$0/excess" """
+
 
 class SmallDisk:
     """A disk of its own for one node. It is in a namespace that a process holds, so the node may be started again."""
@@ -26,15 +32,17 @@ class SmallDisk:
     def __init__(self, test, path, size=SIZE):
         claims.require_tmpfs()
         os.mkdir(path)
-        self.holder = subprocess.Popen(
-            ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c",
-             'mount -t tmpfs -o size=%d tmpfs "$0" && echo mounted && exec sleep infinity' % size, path],
-            stdout=subprocess.PIPE)
+        # Only the real root user can mount a loop device.
+        on_xfs = "TROUPE_TEST_XFS" in os.environ
+        script = (MOUNT_XFS if on_xfs else MOUNT_TMPFS) + " && echo mounted && exec sleep infinity"
+        as_root = [] if on_xfs else ["--user", "--map-root-user"]
+        self.holder = subprocess.Popen(["unshare", *as_root, "--mount", "sh", "-c", script, path, str(size)],
+                                       stdout=subprocess.PIPE)
         test.addCleanup(self.holder.wait)
         test.addCleanup(self.holder.kill)
         test.assertEqual(self.holder.stdout.readline(), b"mounted\n")
         test.addCleanup(self.holder.stdout.close)
-        self.enter = ["nsenter", "--preserve-credentials", "--user", "--mount", "--target", str(self.holder.pid), "--"]
+        self.enter = ["nsenter", "--preserve-credentials", *as_root[:1], "--mount", "--target", str(self.holder.pid), "--"]
         self.seen_at = "/proc/%d/root%s" % (self.holder.pid, path)
         self.filler = os.path.join(self.seen_at, "filler")
 

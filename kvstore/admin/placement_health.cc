@@ -11,9 +11,6 @@
 namespace troupe {
 namespace {
 
-// How far a voter may lag while a membership change is in flight, when the leader calls none of them ready.
-constexpr uint64_t kLagDuringChange = 256;
-
 struct VoterCounts {
   size_t voters = 0;
   size_t in_sync = 0;
@@ -54,18 +51,17 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
     return counts;
   }
   // A step of a move keeps the quorum that the group had. A group that is still growing has not had one yet.
-  const bool mid_move =
-      std::ranges::none_of(state->copies, &CopyState::ready) && group != nullptr && group->members.size() >= wanted;
-  // The controller ends that within seconds, if it can write the map.
+  const bool has_grown = group != nullptr && group->members.size() >= wanted;
+  // Followers divide a moment after their leader. The controller ends that within seconds, if it can write the map.
   const ClusterMap::Group* map_group = snapshot.map.GroupFor(kMapShard);
   const bool dividing = snapshot.dividing.contains(shard) && map_group != nullptr && conditions.HasQuorum(*map_group);
   for (const CopyState& replica : state->copies) {
     if (!replica.voter) continue;
-    const bool keeps_up = dividing || (mid_move && replica.entries_behind <= kLagDuringChange);
+    const bool counts_as_ready = replica.ready || (replica.in_sync && has_grown) || dividing;
     ++counts.voters;
     // A leader calls a replica ready for a while after its node has stopped. Only the nodes of a map have a liveness.
     const bool is_up = snapshot.map.nodes.empty() || conditions.IsUp(replica.node);
-    const bool in_sync = (replica.ready || keeps_up) && is_up;
+    const bool in_sync = counts_as_ready && is_up;
     counts.in_sync += in_sync;
     counts.unwritable += in_sync && snapshot.unwritable.contains(replica.node);
   }

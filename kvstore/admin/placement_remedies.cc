@@ -56,12 +56,11 @@ std::string AwaitReplicas(const PlacementSnapshot& snapshot) {
   std::set<std::string> nodes;
   std::set<ShardId> shards;
   const auto examine = [&](ShardId shard, const std::optional<ShardState>& state) {
-    // During a membership change, no replica is ready.
-    if (!state.has_value() || std::ranges::none_of(state->copies, &CopyState::ready)) return;
+    if (!state.has_value()) return;
     const ClusterMap::Group* const group = snapshot.map.GroupFor(shard);
     for (const CopyState& replica : state->copies) {
       const bool counts = replica.voter || (group != nullptr && replica.node == NodeOf(group->standby));
-      if (!counts || replica.ready || !snapshot.conditions.IsUp(replica.node)) continue;
+      if (!counts || replica.ready || replica.in_sync || !snapshot.conditions.IsUp(replica.node)) continue;
       nodes.insert(snapshot.map.Find(replica.node)->name);
       shards.insert(shard);
     }

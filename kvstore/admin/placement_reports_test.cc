@@ -130,9 +130,15 @@ TEST(ReplicationHealthTest, AChangeInFlightCountsOnlyWhileTheShardGrows) {
   PlacementSnapshot snapshot = Settled(3);
   AddNode(snapshot, "n4");
   snapshot.shards[0]->copies.push_back({.node = 4, .voter = true});
-  for (CopyState& replica : snapshot.shards[0]->copies) replica.ready = false;
+  for (CopyState& replica : snapshot.shards[0]->copies) {
+    replica.in_sync = true;
+    replica.ready = false;
+  }
   EXPECT_THAT(AssessReplication(snapshot).under_replicated, IsEmpty());
   EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 1U);
+  snapshot.shards[0]->copies.back().in_sync = false;
+  EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 0U) << "four voters need three for a quorum";
+  snapshot.shards[0]->copies.back().in_sync = true;
   snapshot.map.groups[0].members.resize(1);
   EXPECT_THAT(AssessReplication(snapshot).under_replicated, ElementsAre(0));
   EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 0U);

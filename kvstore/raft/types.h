@@ -116,6 +116,9 @@ struct Message {
   bool transfer = false;
   // kHeartbeat, kHeartbeatReply: whether the heartbeat went out for a round of reads alone, between two regular ones.
   bool for_reads = false;
+  // Whether the sender has refused the last entries that it got, or has taken none since a snapshot. The core neither
+  // sets nor uses it; it tells a leader's caller that the shard cannot count on this follower.
+  bool refuses_entries = false;
   // kHeartbeat, kHeartbeatReply: the round of reads that the reply confirms.
   uint64_t read_round = 0;
   SnapshotRef snapshot;

@@ -10,22 +10,36 @@ namespace troupe::replica {
 bool CatchUpGate::Admits(const raft::Raft& raft, const raft::Message& message, Instant now) {
   // A heartbeat's `committed` would not do: a new leader puts the end of its log there.
   if (message.kind == raft::MessageKind::kAppend) committed_ = std::max(committed_, message.commit);
-  if (message.kind == raft::MessageKind::kSnapshot) committed_ = std::max(committed_, message.snapshot.at.index);
+  if (message.kind == raft::MessageKind::kSnapshot) {
+    committed_ = std::max(committed_, message.snapshot.at.index);
+    // The snapshot may take the last space, so nothing shows yet that the entries after it will fit.
+    refuses_entries_ = true;
+  }
   if (!IsOutdated(raft)) paused_since_.reset();
   if (message.kind != raft::MessageKind::kAppend || message.entries.empty()) return true;
   if (state_dropped_) return false;
   if (message.index > raft.log().last_index()) return true;  // Raft refuses it, and tells the leader where the log ends
-  // A failed write to the log would stop the node.
-  if (host_.beats != nullptr && host_.beats->own_disk().room == DiskRoom::kNone) return Pause(now);
-  const Admission admission = shard_ == kMapShard ? Admission::kGranted : AskAccount(raft, message, now);
-  if (admission == Admission::kNoSpace) return Pause(now);
+  const Admission admission = AdmitEntries(raft, message, now);
   // Waiting for a measurement does not count as a pause, because a long pause starts a snapshot transfer, and the shard
   // might then wait for the whole snapshot.
-  paused_since_.reset();
+  if (admission != Admission::kNoSpace) {
+    paused_since_.reset();
+  } else if (!paused_since_.has_value()) {
+    paused_since_ = now;
+  }
+  if (admission != Admission::kRetry) refuses_entries_ = admission == Admission::kNoSpace;
   return admission == Admission::kGranted;
 }
 
-Admission CatchUpGate::AskAccount(const raft::Raft& raft, const raft::Message& append, Instant now) const {
+void CatchUpGate::AnnounceRefusal(std::vector<raft::Message>& outgoing) const {
+  if (!refuses_entries_ && !state_dropped_) return;
+  for (raft::Message& message : outgoing) message.refuses_entries = true;
+}
+
+Admission CatchUpGate::AdmitEntries(const raft::Raft& raft, const raft::Message& append, Instant now) const {
+  // A failed write to the log would stop the node.
+  if (host_.beats != nullptr && host_.beats->own_disk().room == DiskRoom::kNone) return Admission::kNoSpace;
+  if (shard_ == kMapShard) return Admission::kGranted;
   const auto granted_or_retry = [](bool fits) { return fits ? Admission::kGranted : Admission::kRetry; };
   SpaceAccount& account = *host_.disk.space;
   uint64_t bytes = 0;
@@ -43,11 +57,6 @@ Admission CatchUpGate::AskAccount(const raft::Raft& raft, const raft::Message& a
 // If the others reject writes too, then the shard needs this replica for the deletes that free their space.
 bool CatchUpGate::MayUseReserve(const raft::Raft& raft, Instant now) const {
   return host_.beats != nullptr && host_.beats->KnowsLiveNodes(now) && !OthersAcceptWrites(raft, now);
-}
-
-bool CatchUpGate::Pause(Instant now) {
-  if (!paused_since_.has_value()) paused_since_ = now;
-  return false;
 }
 
 Duration CatchUpGate::MaxPause() const {

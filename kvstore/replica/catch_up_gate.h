@@ -8,6 +8,7 @@
 #define TROUPE_KVSTORE_REPLICA_CATCH_UP_GATE_H_
 
 #include <optional>
+#include <vector>
 
 #include "actor/base/time.h"
 #include "kvstore/raft/raft.h"
@@ -26,6 +27,8 @@ class CatchUpGate {
 
   // Takes every message from another replica. Returns false if the message must be dropped.
   bool Admits(const raft::Raft& raft, const raft::Message& message, Instant now);
+  // Tells the leader, in these messages to it, if this replica takes no entries at present.
+  void AnnounceRefusal(std::vector<raft::Message>& outgoing) const;
   // If this heartbeat should start a snapshot transfer, returns the offer that its leader would have made.
   std::optional<raft::Message> OfferFor(const raft::Raft& raft, const raft::Message& heartbeat, Instant now) const;
 
@@ -42,10 +45,8 @@ class CatchUpGate {
   void OnInstalled();
 
  private:
-  Admission AskAccount(const raft::Raft& raft, const raft::Message& append, Instant now) const;
+  Admission AdmitEntries(const raft::Raft& raft, const raft::Message& append, Instant now) const;
   bool MayUseReserve(const raft::Raft& raft, Instant now) const;
-  // Returns false, as Admits does for the message that it drops.
-  bool Pause(Instant now);
   Duration MaxPause() const;
 
   const ShardId shard_;
@@ -53,6 +54,7 @@ class CatchUpGate {
   raft::LogIndex committed_;  // the highest that any leader has reported
   std::optional<Instant> paused_since_;
   bool state_dropped_ = false;
+  bool refuses_entries_ = false;
 };
 
 }  // namespace troupe::replica

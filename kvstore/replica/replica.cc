@@ -37,8 +37,9 @@ void Replica::Started(Context& context) {
       if (absl::IsAborted(restored.status())) return context.Fail(restored.status());  // the node stays up for a backup
       // Without its log, the replica does not know its votes and acknowledgements.
       if (!restored.ok()) return host_.disk.exit(LogDamaged(restored.status()));
-      if (restored->copy.state.value() == *host_.condemned)
-        restored->damage = absl::DataLossError("its data is damaged");
+      const uint64_t state = restored->copy.state.value();
+      if (state == *host_.condemned) restored->damage = absl::DataLossError("its data is damaged");
+      if (state == *host_.dropped) restored->damage = absl::DataLossError("it has dropped its outdated data");
       Open(*std::move(restored), context);
     });
   });
@@ -168,7 +169,7 @@ void Replica::Handle(RaftMessages messages, Context& context) {
       return host_.disk.exit(LogDamaged(complete));
     }
     if (message.kind == raft::MessageKind::kHeartbeat) p.heartbeat_term = std::max(p.heartbeat_term, message.term);
-    p.peers.OnMessage(message.from);
+    p.peers.OnMessage(message);
     p.freshness.OnMessage(*p.raft, message, messages.clock, now);
     // Backpressure: Raft treats the append as lost, and the leader sees that this replica is behind.
     if (!message.entries.empty() && p.state.backlogged()) continue;
@@ -210,7 +211,7 @@ void Replica::DropOutdatedState(Context& context) {
   }
   p.gate.OnStateDropped();
   p.state.Pause();
-  *host_.condemned = p.state.id().value();  // if this actor restarts, it may still find the state intact
+  *host_.dropped = p.state.id().value();
   host_.healed(shard_, "drops its outdated data to make space, and waits for a Raft snapshot");
   // The log still names the state, so the sweeper would not drop it. If this fails, it does so after the install.
   context.RunBlocking([&states = host_.disk.states, state = p.state.id()] { return states.Drop(state); },

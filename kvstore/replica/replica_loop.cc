@@ -102,6 +102,8 @@ void Replica::DriveRaft(Context& context) {
   PublishTerm();
   while (p.raft->HasReady()) {
     raft::Ready ready = p.raft->TakeReady();
+    p.gate.AnnounceRefusal(ready.send_now);
+    p.gate.AnnounceRefusal(ready.send_after);
     if (!ready.send_now.empty()) host_.send(shard_, std::move(ready.send_now));
     for (const raft::ReplicaId to : ready.snapshots_wanted) p.raft->OfferSnapshot(to, p.state.applied_index(), "");
     if (ready.install.has_value()) {

@@ -83,7 +83,7 @@ class ReplicaPartsTest : public testing::Test {
     message.from = Id(node);
     message.to = Id(1);
     if (message.term == raft::Term()) message.term = raft_.term();
-    peers_.OnMessage(message.from);
+    peers_.OnMessage(message);
     raft_.Step(message);
     Pump();
   }

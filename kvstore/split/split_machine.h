@@ -27,7 +27,8 @@ namespace troupe::split {
 struct SplitFacts {
   SplitOrder order = SplitOrder::kNone;
   bool sealed = false;
-  bool may_begin = true;  // the replica votes, its size is known, and no rows are moving to another layout
+  // The replica votes, its size is known, no rows are moving to another layout, and earlier splits have cleaned up.
+  bool may_begin = true;
   bool replaced = false;  // a snapshot has replaced the state that is being copied
   DiskRoom room = DiskRoom::kEnough;
   size_t unmirrored_bytes = 0;        // applied changes that the copy lacks

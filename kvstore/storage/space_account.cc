@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <numeric>
 
 namespace troupe {
 namespace {
@@ -18,6 +19,8 @@ constexpr int kMeasurementsBetweenCompactions = 10;
 // Writes may be rejected meanwhile, so this waits only for the deletion of a dropped state's tables, not for
 // compaction.
 constexpr int kMeasurementsBetweenHistoryDrops = 3;
+// A split is published and its parent erased some seconds after the copy has ended.
+constexpr int kMeasurementsToFreeParent = 4 + SpaceAccount::kMeasurementsToReclaim;
 // btrfs can take 30 s to show the space of a dropped state.
 constexpr int kMeasurementsOfPromise = 40;
 // Between measurements, a leader may charge half of the spare space, and a small part of the disk reserve so that it
@@ -42,12 +45,18 @@ void SpaceAccount::SetVolumes(const VolumeSpace& volumes) {
 
 void SpaceAccount::SetStates(std::map<ShardId, StateId> replicas, std::map<StateId, StateSize> sizes) {
   MutexLock lock(mutex_);
+  // A replica with another state than before has installed its snapshot.
+  for (const auto& [shard, state] : replicas_) {
+    if (replicas.contains(shard) && replicas.at(shard) != state) learned_needs_.erase(shard);
+  }
   replicas_ = std::move(replicas);
   sizes_ = std::move(sizes);
   ++now_;
   if (volumes_.has_value()) capacities_.push_back(CapacityOf(*volumes_));
   if (capacities_.size() > kMeasurementsOfCapacity) capacities_.pop_front();
   recent_.OnMeasurement();
+  unclaimed_.push_back(0);
+  if (unclaimed_.size() > kMeasurementsUntilShown) unclaimed_.pop_front();
   new_entries_.OnMeasurement();
   catch_up_.OnMeasurement();
   for (Running& work : running_) {
@@ -64,6 +73,8 @@ void SpaceAccount::SetStates(std::map<ShardId, StateId> replicas, std::map<State
   });
   if (now_ >= restore_until_) restore_bytes_ = 0;
   std::erase_if(promises_, [now = now_](const auto& promise) { return promise.second.until <= now; });
+  std::erase_if(learned_needs_, [now = now_](const auto& need) { return need.second.until <= now; });
+  ExpectUnreportedNeeds();
   if (failed_split_.has_value() && !replicas_.contains(failed_split_->shard)) failed_split_.reset();
   // The abandoned copies are gone by now. If less is spare than before them, other writes have stopped the split, and
   // it need not wait for all of that space to return.
@@ -155,15 +166,42 @@ uint64_t SpaceAccount::MissingFor(uint64_t bytes) const {
 }
 
 SpaceClaim SpaceAccount::WithLearnedNeed(SpaceClaim claim) const {
-  if (claim.use != SpaceUse::kSplit || !failed_split_.has_value() || failed_split_->shard != claim.shard) return claim;
-  if (now_ >= failed_split_->failed_at + int64_t{failed_split_->failures} * kMeasurementsBetweenSplits) return claim;
+  if (claim.use == SpaceUse::kTransfer) claim.bytes = std::max(claim.bytes, LearnedNeedOfTransfer(claim.shard));
+  if (claim.use == SpaceUse::kSplit) claim.bytes = std::max(claim.bytes, LearnedNeedOfSplit(claim.shard));
+  return claim;
+}
+
+uint64_t SpaceAccount::LearnedNeedOfTransfer(ShardId shard) const {
+  const auto learned = learned_needs_.find(shard);
+  return learned == learned_needs_.end() ? 0 : learned->second.bytes;
+}
+
+uint64_t SpaceAccount::LearnedNeedOfSplit(ShardId shard) const {
+  if (!failed_split_.has_value() || failed_split_->shard != shard) return 0;
+  if (now_ >= failed_split_->failed_at + int64_t{failed_split_->failures} * kMeasurementsBetweenSplits) return 0;
   // With less than its claim, the ordinary check holds the split back.
   const int64_t spare = failed_split_->spare_bytes.value_or(-1);
-  if (std::cmp_less(spare, failed_split_->claimed_bytes)) return claim;
+  if (std::cmp_less(spare, failed_split_->claimed_bytes)) return 0;
   // The margin keeps small changes of the free space from starting the split again.
-  const uint64_t margin = failed_split_->claimed_bytes / 4;
-  claim.bytes = std::max(claim.bytes, static_cast<uint64_t>(spare) + margin);
-  return claim;
+  return static_cast<uint64_t>(spare) + failed_split_->claimed_bytes / 4;
+}
+
+void SpaceAccount::NoteFailedTransfer(const Running& transfer, uint64_t refused_bytes) {
+  const int lasts = transfer.size_is_unreported ? kMeasurementsOfUnreportedNeed : kMeasurementsOfLearnedNeed;
+  learned_needs_[transfer.claim.shard] = {.bytes = PeakBytes(StoredBytes(transfer) + refused_bytes),
+                                          .until = now_ + lasts,
+                                          .size_is_unreported = transfer.size_is_unreported};
+}
+
+// The planner must hear of a need that no report shows, or it would move the replica here again as soon as it has moved
+// it away.
+void SpaceAccount::ExpectUnreportedNeeds() {
+  for (const auto& [shard, need] : learned_needs_) {
+    const auto fetches_it = [id = shard](const Running& work) {
+      return work.claim.use == SpaceUse::kTransfer && work.claim.shard == id;
+    };
+    if (need.size_is_unreported && std::ranges::none_of(running_, fetches_it)) FitsOrWait({.shard = shard}, 0);
+  }
 }
 
 uint64_t SpaceAccount::PromisedBytes() const {
@@ -190,11 +228,21 @@ bool SpaceAccount::FitsOrWait(SpaceClaim claim, uint64_t written) {
 std::unique_ptr<SpaceReservation> SpaceAccount::Reserve(SpaceClaim claim, SpaceLimit limit,
                                                         std::optional<StateId> begun) {
   MutexLock lock(mutex_);
+  const bool size_is_unreported = claim.bytes == 0;
+  if (claim.use == SpaceUse::kTransfer) {
+    // A size that is reported now is better than one that was guessed without a report, as just after a start.
+    const auto learned = learned_needs_.find(claim.shard);
+    if (learned != learned_needs_.end() && learned->second.size_is_unreported && !size_is_unreported) {
+      learned_needs_.erase(learned);
+    }
+    claim = WithLearnedNeed(claim);
+  }
   const bool fits = limit == SpaceLimit::kSpareSpace
                         ? FitsOrWait(claim, begun.has_value() ? BytesOf(*begun) : 0)
                         : std::cmp_greater_equal(BytesUntil(limit), claim.bytes + ReservedBytes());
   if (!fits) return nullptr;
   Running work{.claim = claim, .limit = limit, .spare_at_start = BytesUntil(SpaceLimit::kSpareSpace)};
+  work.size_is_unreported = size_is_unreported;
   if (begun.has_value()) work.states.push_back(*begun);
   work.replaces_dropped_state = claim.use == SpaceUse::kTransfer && promises_.erase(claim.shard) > 0;
   // The failure stays on record only to lengthen the next wait.
@@ -241,15 +289,20 @@ uint64_t SpaceAccount::EstimateWrite(const Running& work, uint64_t bytes) const 
 Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
   MutexLock lock(mutex_);
   const uint64_t cost = EstimateWrite(work, bytes);
-  // Once its reservation is used up, the work may go on with space that no other work has reserved.
   const uint64_t unwritten = UnwrittenBytes(work);
-  const uint64_t of_others = unwritten > work.recent.bytes() ? 0 : ReservedBytes() - unwritten;
+  const bool has_outgrown_claim = unwritten <= work.recent.bytes();
+  // The work may then go on with space that no other work has reserved. Nothing but the measurements vouches for that
+  // space, so those writes count until even a late file system shows them.
+  const uint64_t of_others = has_outgrown_claim ? ReservedBytes() - unwritten : 0;
+  const uint64_t unshown = std::max(recent_.bytes(), std::reduce(unclaimed_.begin(), unclaimed_.end()));
   const int64_t left = BytesUntil(work.limit);
-  if (std::cmp_less(left, cost + of_others + recent_.bytes())) {
-    if (recent_.bytes() > 0 && left > 0) return Admission::kRetry;
+  if (std::cmp_less(left, cost + of_others + unshown)) {
+    if (unshown > 0 && left > 0) return Admission::kRetry;
     work.ran_out_of_space = true;
+    if (work.claim.use == SpaceUse::kTransfer) NoteFailedTransfer(work, bytes);
     return Admission::kNoSpace;
   }
+  if (has_outgrown_claim) unclaimed_.back() += cost;
   work.has_written = true;
   work.admitted_bytes += bytes;
   work.recent.since_measurement += cost;
@@ -294,6 +347,11 @@ void SpaceAccount::End(std::list<Running>::iterator work) {
   // Work that has finished drops the state that it replaces, and work that has failed drops its own.
   if (work->has_written && work->claim.shard != kMapShard) reclaiming_until_ = now_ + kMeasurementsToReclaim;
   if (work->ran_out_of_space && work->claim.use == SpaceUse::kSplit) NoteFailedSplit(*work);
+  if (work->has_written && work->claim.use == SpaceUse::kSplit && work->claim.bytes > kSmallSplitBytes) {
+    // A fifth of a claim is the space for compactions, which need not be free again yet.
+    const auto headroom = static_cast<int64_t>(work->claim.bytes / 5);
+    ended_split_ = EndedSplit{.spare_without_parent = work->spare_at_start - headroom, .ended_at = now_};
+  }
   running_.erase(work);
 }
 
@@ -477,6 +535,15 @@ bool SpaceAccount::AwaitsSizeOf(StateId state) const {
   // A state that was measured before it became a replica's may have held only the first part of a snapshot.
   const auto has_state = [state](const auto& replica) { return replica.second == state; };
   return volumes_.has_value() && std::ranges::none_of(replicas_, has_state);
+}
+
+bool SpaceAccount::AwaitsSpaceOfLastSplit() const {
+  MutexLock lock(mutex_);
+  if (!volumes_.has_value() || !ended_split_.has_value()) return false;
+  // Other writes may have taken the space for good, so the wait has a limit.
+  if (now_ > ended_split_->ended_at + kMeasurementsToFreeParent) return false;
+  const bool shows_children = now_ > ended_split_->ended_at;
+  return !shows_children || volumes_->spare_bytes < ended_split_->spare_without_parent;
 }
 
 void SpaceReservation::Track(StateId state) {

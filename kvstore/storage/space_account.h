@@ -65,6 +65,14 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   static constexpr int kMeasurementsPerRestoreClaim = 30;
   // How long a split that has run out of space waits if no more becomes spare. Each failure adds as much again.
   static constexpr int kMeasurementsBetweenSplits = 120;
+  // How long a transfer that has run out of space claims what it had turned out to need. The shard may shrink, and if
+  // no node reports its size, only another transfer can find that out.
+  static constexpr int kMeasurementsOfLearnedNeed = 60;
+  static constexpr int kMeasurementsOfUnreportedNeed = 1800;
+  // ZFS shows a write in the free space only after its next sync, which may be 5 s away.
+  static constexpr size_t kMeasurementsUntilShown = 6;
+  // A split that claims no more than this does not make the next one wait for the space of its parent.
+  static constexpr uint64_t kSmallSplitBytes = 64 << 20;
   // A burst of writes fills a disk with logs, which are truncated soon afterwards. The node reports its largest
   // capacity of this period, or the planner would add the copying of replicas just when space is shortest.
   static constexpr size_t kMeasurementsOfCapacity = 30;
@@ -125,6 +133,9 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   StateSize SizeOf(StateId state) const;
   // Whether a claim for the state would be too small, because no measurement has included the state yet.
   bool AwaitsSizeOf(StateId state) const;
+  // Whether the parent of the last split still takes its space. If the next split began now, a doubling would hold more
+  // and more parents beside their children.
+  bool AwaitsSpaceOfLastSplit() const;
 
  private:
   friend class SpaceReservation;
@@ -144,6 +155,7 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
     SpaceLimit limit = SpaceLimit::kSpareSpace;
     int64_t spare_at_start = 0;
     bool replaces_dropped_state = false;
+    bool size_is_unreported = false;  // it had asked for 0 bytes
     bool ran_out_of_space = false;
     RecentWrites recent = {};
     uint64_t source_bytes = 0;  // see SpaceReservation::SetSourceBytes
@@ -169,6 +181,17 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
     uint64_t bytes = 0;
     int64_t until = 0;
   };
+  // What a transfer has turned out to need, if it ran out of space. Otherwise the same transfer would begin again.
+  struct LearnedNeed {
+    uint64_t bytes = 0;
+    int64_t until = 0;
+    bool size_is_unreported = false;
+  };
+  // The last large split, while its parent is expected to go.
+  struct EndedSplit {
+    int64_t spare_without_parent = 0;
+    int64_t ended_at = 0;
+  };
   // The last split that ran out of space although its claim had fitted, as on a volume that nodes share.
   struct FailedSplit {
     ShardId shard = 0;
@@ -181,12 +204,16 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   Admission Admit(Running& work, uint64_t bytes);
   void End(std::list<Running>::iterator work);
   void NoteFailedSplit(const Running& split) TROUPE_REQUIRES(mutex_);
+  void NoteFailedTransfer(const Running& transfer, uint64_t refused_bytes) TROUPE_REQUIRES(mutex_);
+  void ExpectUnreportedNeeds() TROUPE_REQUIRES(mutex_);
   int64_t BytesUntil(SpaceLimit limit) const TROUPE_REQUIRES(mutex_);
   // What new entries may be charged between measurements.
   uint64_t BudgetForNewEntries(bool for_leader) const TROUPE_REQUIRES(mutex_);
   CatchUpPlan Plan() const TROUPE_REQUIRES(mutex_);
-  // Raises the claim of a split that has failed above what was spare at that attempt.
+  // Raises the claim of work that has run out of space, so that it does not begin again until something has changed.
   SpaceClaim WithLearnedNeed(SpaceClaim claim) const TROUPE_REQUIRES(mutex_);
+  uint64_t LearnedNeedOfTransfer(ShardId shard) const TROUPE_REQUIRES(mutex_);
+  uint64_t LearnedNeedOfSplit(ShardId shard) const TROUPE_REQUIRES(mutex_);
   uint64_t PromisedBytes() const TROUPE_REQUIRES(mutex_);
   bool FitsOrWait(SpaceClaim claim, uint64_t written) TROUPE_REQUIRES(mutex_);
   uint64_t BytesOf(StateId state) const TROUPE_REQUIRES(mutex_);
@@ -211,6 +238,8 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   std::map<ShardId, StateId> replicas_ TROUPE_GUARDED_BY(mutex_);
   std::map<StateId, StateSize> sizes_ TROUPE_GUARDED_BY(mutex_);
   RecentWrites recent_ TROUPE_GUARDED_BY(mutex_);  // of work with a reservation
+  // Its writes beyond its claims, for each of the last kMeasurementsUntilShown measurements, the newest last.
+  std::deque<uint64_t> unclaimed_ TROUPE_GUARDED_BY(mutex_) = {0};
   // Early measurements count for these two as well.
   RecentWrites new_entries_ TROUPE_GUARDED_BY(mutex_);
   RecentWrites catch_up_ TROUPE_GUARDED_BY(mutex_);
@@ -219,6 +248,8 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   std::map<StateId, int64_t> outdated_ TROUPE_GUARDED_BY(mutex_);  // when each was last offered for a drop
   std::map<ShardId, Outdated> outdated_replicas_ TROUPE_GUARDED_BY(mutex_);
   std::map<ShardId, Promise> promises_ TROUPE_GUARDED_BY(mutex_);
+  std::map<ShardId, LearnedNeed> learned_needs_ TROUPE_GUARDED_BY(mutex_);
+  std::optional<EndedSplit> ended_split_ TROUPE_GUARDED_BY(mutex_);
   std::optional<FailedSplit> failed_split_ TROUPE_GUARDED_BY(mutex_);
   int64_t reclaiming_until_ TROUPE_GUARDED_BY(mutex_) = 0;
   int64_t next_history_drop_ TROUPE_GUARDED_BY(mutex_) = 0;

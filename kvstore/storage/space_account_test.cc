@@ -76,7 +76,7 @@ TEST_F(SpaceAccountTest, WorkThatOutgrowsItsReservationTakesOnlyUnreservedSpace)
 TEST_F(SpaceAccountTest, AWriteIsExpectedToCompressNoBetterThanTheEarlierOnes) {
   const auto last_write_with = [&](uint64_t stored) {
     spare_ = 1000;
-    Measure(2);
+    Measure(SpaceAccount::kMeasurementsOfLearnedNeed);
     const auto work = Transfer(1, stored + 100);
     work->Track(StateId(9));
     EXPECT_EQ(work->Admit(800), Admission::kGranted);
@@ -93,7 +93,7 @@ TEST_F(SpaceAccountTest, AWriteIsExpectedToCompressNoBetterThanTheEarlierOnes) {
 TEST_F(SpaceAccountTest, AFirstWriteIsChargedByThePresentSizeOfItsSource) {
   const auto first_write_with = [&](uint64_t source_bytes) {
     spare_ = 800;
-    Measure(2);
+    Measure(SpaceAccount::kMeasurementsOfLearnedNeed);
     const auto work = Transfer(1, 500);
     work->SetSourceBytes(source_bytes);
     EXPECT_EQ(account_->Report().reserved_bytes, 500);
@@ -246,6 +246,45 @@ TEST_F(SpaceAccountTest, ATransferThatNeverGetsAnythingHidesNoShortage) {
     Measure();
   }
   EXPECT_NE(account_->Report().WaitingTransferOf(1), nullptr);
+}
+
+TEST_F(SpaceAccountTest, WritesBeyondAClaimCountUntilALateFileSystemShowsThem) {
+  const auto unsized = Transfer(1, 0);
+  EXPECT_EQ(unsized->Admit(600), Admission::kGranted);
+  Measure(SpaceAccount::kMeasurementsUntilShown - 1);
+  EXPECT_EQ(unsized->Admit(600), Admission::kRetry);
+  spare_ -= 600;
+  Measure();
+  EXPECT_EQ(unsized->Admit(600), Admission::kNoSpace);
+}
+
+TEST_F(SpaceAccountTest, ATransferThatRanOutOfSpaceClaimsWhatItHasLearnedUntilASizeIsReported) {
+  EXPECT_EQ(Transfer(1, 0)->Admit(1200), Admission::kNoSpace);
+  Measure(SpaceAccount::kMeasurementsOfLearnedNeed + 1);
+  ASSERT_NE(account_->Report().WaitingTransferOf(1), nullptr) << "the planner hears of it although nobody asks";
+  EXPECT_EQ(Transfer(1, 0), nullptr);
+  EXPECT_EQ(Transfer(1, 500)->Admit(1200), Admission::kGranted);
+}
+
+TEST_F(SpaceAccountTest, ASplitWaitsForTheSpaceOfTheLastParentButNotForEver) {
+  constexpr int64_t kShardBytes = 10 * SpaceAccount::kSmallSplitBytes;
+  const auto split = [&] {
+    Measure();
+    EXPECT_EQ(account_->Reserve({.use = SpaceUse::kSplit, .shard = 1, .bytes = kShardBytes})->Admit(kShardBytes),
+              Admission::kGranted);
+    EXPECT_TRUE(account_->AwaitsSpaceOfLastSplit());
+    spare_ -= kShardBytes;
+    Measure(SpaceAccount::kMeasurementsToReclaim);
+    EXPECT_TRUE(account_->AwaitsSpaceOfLastSplit());
+  };
+  spare_ = 100 * kShardBytes;
+  split();
+  spare_ += kShardBytes;
+  Measure();
+  EXPECT_FALSE(account_->AwaitsSpaceOfLastSplit());
+  split();
+  Measure(SpaceAccount::kMeasurementsToReclaim);
+  EXPECT_FALSE(account_->AwaitsSpaceOfLastSplit());
 }
 
 TEST_F(SpaceAccountTest, TheLargestHistoriesGiveWayUntilTheRestIsHalfOfTheSpareSpace) {

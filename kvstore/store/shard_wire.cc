@@ -40,6 +40,7 @@ struct WireFormat<ShardState> {
       Proto::Copy& to = *out.add_copies();
       to.set_node(copy.node);
       to.set_voter(copy.voter);
+      to.set_in_sync(copy.in_sync);
       to.set_ready(copy.ready);
       to.set_entries_behind(copy.entries_behind);
       to.set_split(static_cast<uint32_t>(copy.split));
@@ -60,8 +61,12 @@ struct WireFormat<ShardState> {
     state.split_copied_bytes = proto.split_copied_bytes();
     state.split_attempt = proto.split_attempt();
     for (const Proto::Copy& copy : proto.copies()) {
-      state.copies.push_back(
-          {copy.node(), copy.voter(), copy.ready(), copy.entries_behind(), split::ToCopyStatus(copy.split())});
+      state.copies.push_back({.node = copy.node(),
+                              .voter = copy.voter(),
+                              .in_sync = copy.in_sync(),
+                              .ready = copy.ready(),
+                              .entries_behind = copy.entries_behind(),
+                              .split = split::ToCopyStatus(copy.split())});
     }
     return state;
   }

@@ -35,6 +35,7 @@
 #include "kvstore/replica/links/term_exchange.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/split/early_messages.h"
+#include "kvstore/storage/disk_meter.h"
 #include "kvstore/storage/state_sweeper.h"
 #include "kvstore/store/layout_converter.h"
 #include "kvstore/store/node_scan.h"
@@ -87,8 +88,7 @@ struct StoreSurroundings {
   Address<Snapshots> snapshots;
   Disk disk;
   uint64_t seed = 0;  // decides about the chances of elections
-  // Measures how much room the disk has. Called on a thread that may wait.
-  std::function<DiskRoom(Measurement)> look_at_disk = [](Measurement) { return DiskRoom::kEnough; };
+  DiskMeter::ReadVolumes look_at_disk = [](Measurement) { return DiskRoom::kEnough; };
   // The logs are in memory, too, and a start reads them all. ReplicaHost says what this limits.
   size_t max_log_bytes = 64 << 20;
   // The store keeps this up to date: whether this node leads the map group.
@@ -114,6 +114,7 @@ class Store : public Actor<Store> {
       : around_(std::move(surroundings)),
         health_(around_.cluster, around_.routes, *around_.beats, around_.disk, around_.budget.queued_log_bytes),
         fitness_(*around_.beats, around_.disk),
+        meter_(around_.disk, around_.look_at_disk),
         sweeper_(around_.disk),
         shard_clocks_(around_.clock, around_.disk.logs) {}
 
@@ -172,6 +173,7 @@ class Store : public Actor<Store> {
   Address<BeatSender> beat_sender_;
   StoreHealth health_;
   FitnessMonitor fitness_;
+  DiskMeter meter_;
   StateSweeper sweeper_;
   ShardClocks shard_clocks_;
   uint32_t number_ = 0;  // the number of this node; 0 while it is unknown
@@ -188,8 +190,6 @@ class Store : public Actor<Store> {
   bool holds_replicas_ = true;  // until all replicas on disk have been started
   bool flushing_ = false;
   bool keeping_clock_ = false;
-  bool measuring_disk_ = false;
-  bool routine_measurement_due_ = false;
   Instant started_;
   Instant last_told_;  // when the replicas were told again what is wanted
   std::vector<Reply<void>> waiting_for_leaders_;

@@ -18,23 +18,6 @@ namespace {
 // A transfer ends by itself when it makes no progress, so this deadline should never be reached.
 constexpr Duration kTransferTimeout = absl::Hours(12);
 
-DiskRoom MeasureDisk(const Disk& disk, const std::function<DiskRoom(Measurement)>& look_at_volumes,
-                     Measurement measurement) {
-  if (measurement == Measurement::kEarly) {
-    const DiskRoom room = look_at_volumes(measurement);
-    disk.space->OnEarlyMeasurement();
-    return room;
-  }
-  std::map<ShardId, StateId> replicas;
-  std::vector<StateId> states = disk.space->TrackedStates();
-  for (const auto& [shard, replica] : disk.logs.Copies()) states.push_back(replicas[shard] = replica.state);
-  for (const auto& [shard, state] : disk.logs.Unfinished()) states.push_back(state);
-  std::map<StateId, StateSize> sizes = disk.states.Sizes(states);
-  const DiskRoom room = look_at_volumes(measurement);
-  disk.space->SetStates(std::move(replicas), std::move(sizes));
-  return room;
-}
-
 // Without a quorum, a shard serves no reads, and cannot even commit the deletes that would free space.
 bool IsNeededForQuorum(const ClusterMap& map, ShardId shard, uint32_t self, const Beats& beats, Instant now) {
   const ClusterMap::Group* const group = map.GroupFor(shard);
@@ -55,29 +38,19 @@ bool IsTight(const SpaceAccount& account) {
 }  // namespace
 
 void Store::MeasureDiskIfDue(bool routine_is_due, Context& context) {
-  routine_measurement_due_ |= routine_is_due;
-  if (measuring_disk_) return;
-  // Only a routine measurement checks the files, so an early one would hide that they are lost.
-  const bool early_is_due =
-      around_.disk.space->WantsEarlyMeasurement() && around_.beats->own_disk().room != DiskRoom::kLost;
-  if (!routine_measurement_due_ && !early_is_due) return;
-  const Measurement measurement =
-      std::exchange(routine_measurement_due_, false) ? Measurement::kRoutine : Measurement::kEarly;
-  measuring_disk_ = true;
-  auto measure = [disk = around_.disk, look = around_.look_at_disk, measurement]() -> absl::StatusOr<DiskRoom> {
-    const size_t queued_bytes = disk.writer.queued_bytes();
-    const DiskRoom room = MeasureDisk(disk, look, measurement);
-    disk.space->KeepCharged(queued_bytes);
-    return room;
-  };
-  context.RunBlocking(std::move(measure), [this, context, measurement](absl::StatusOr<DiskRoom> room) mutable {
-    measuring_disk_ = false;
+  if (routine_is_due) meter_.AskForRoutine();
+  const std::optional<Measurement> due = meter_.Begin(around_.beats->own_disk().room);
+  if (!due.has_value()) return;
+  // The meter is copied, because the measurement may outlive this actor.
+  auto measure = [meter = meter_, kind = *due]() -> absl::StatusOr<DiskRoom> { return meter.Measure(kind); };
+  context.RunBlocking(std::move(measure), [this, context, kind = *due](absl::StatusOr<DiskRoom> room) mutable {
+    meter_.End();
     if (!room.ok()) return;  // no blocking thread was free
-    if (measurement == Measurement::kRoutine) return OnDiskMeasured(*room, context);
+    if (kind == Measurement::kRoutine) return OnDiskMeasured(*room, context);
     Beats::DiskNews news = around_.beats->own_disk();
     if (std::exchange(news.room, *room) == *room) return;
     around_.beats->SetDisk(news);
-    routine_measurement_due_ = true;  // which does all else that a full disk needs
+    meter_.AskForRoutine();  // which does all else that a full disk needs
     for (const auto& [shard, replica] : replicas_) replica.Tell(RaftTick{});
   });
 }
@@ -115,8 +88,12 @@ std::function<Future<FetchedState>(FetchState)> Store::SizedFetch() const {
   return [&cluster = around_.cluster, &routes = around_.routes, beats = around_.beats,
           snapshots = around_.snapshots](FetchState what) {
     const Instant now = cluster.system().executor().Now();
-    SpaceByNode others;
     const std::shared_ptr<const ClusterMap> map = routes.shared_map();
+    // The other nodes erase a parent, so its replica here would ask them for ever, and keep space from its heirs.
+    if (SplitOrderOf(*map, what.shard) == split::SplitOrder::kPublished) {
+      return ResolvedFuture<FetchedState>(absl::FailedPreconditionError("the shard has split"));
+    }
+    SpaceByNode others;
     for (const ClusterMap::Node& node : map->nodes) {
       if (auto space = beats->SpaceOf(node.number, now)) others[node.number] = std::move(space);
     }

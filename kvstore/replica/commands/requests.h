@@ -331,7 +331,8 @@ struct ListenerCall {
 struct CopyState {
   uint32_t node = 0;  // the number of the copy's node
   bool voter = false;
-  // Whether the copy could take over at once: it is heard of, has all but the last entries, and its voters are certain.
+  bool in_sync = false;  // FollowerSync::kInSync
+  // Whether the replica could take over at once: it is in sync, and no membership change is pending.
   bool ready = false;
   uint64_t entries_behind = 0;
   troupe::split::CopyStatus split = {};

@@ -146,9 +146,10 @@ struct ReplicaHost {
   std::function<void(const absl::Status&)> state_failed = [](const absl::Status&) {};
   // Called with what has become of a damaged state.
   std::function<void(ShardId, const std::string&)> healed = [](ShardId, const std::string&) {};
-  // The number of the last state that the replica has found damaged, or has damaged by dropping it; 0 if there is none.
-  // The replica's next incarnation repairs that state, although it may look intact.
+  // The numbers of the last state that the replica has found damaged, and of the last that it has begun to drop as
+  // outdated; 0 if there is none. The replica's next incarnation replaces such a state, although it may look intact.
   std::shared_ptr<std::atomic<uint64_t>> condemned = std::make_shared<std::atomic<uint64_t>>(0);
+  std::shared_ptr<std::atomic<uint64_t>> dropped = std::make_shared<std::atomic<uint64_t>>(0);
   std::shared_ptr<ClusterClock> clock = std::make_shared<ClusterClock>();
   std::shared_ptr<ShardClock> shard_clock = std::make_shared<ShardClock>(clock);
   // Null: each replica ticks all the time, and knows of the others by their messages alone.

@@ -1,5 +1,7 @@
 #include "kvstore/replica/leadership/leader_transfer.h"
 
+#include <glog/logging.h>
+
 #include <utility>
 
 namespace troupe::replica {
@@ -76,6 +78,8 @@ bool LeaderTransfer::DiskHangs(const raft::Raft& raft) {
   // Under load a working disk may be behind at every tick, so only a lack of progress counts.
   const bool stuck = behind && std::exchange(last_durable_, raft.durable()) == raft.durable();
   disk_stuck_ticks_ = stuck ? disk_stuck_ticks_ + 1 : 0;
+  LOG_IF(WARNING, disk_stuck_ticks_ == kDiskHangTicks)
+      << ShardName(shard_) << " tries to hand over its leadership, because a write to this node's log hangs";
   return disk_stuck_ticks_ >= kDiskHangTicks;
 }
 

@@ -12,8 +12,7 @@ constexpr uint64_t kMaxEntriesBehind = 64;
 constexpr size_t kMaxBytesBehind = 2 << 20;
 // So does one that has all but the entries of these last ticks, which a long link keeps in flight.
 constexpr size_t kMaxTicksBehind = 8;
-// 2.5 s. A follower waits longer than this before it drops its outdated data (catch_up_gate.h), so a replica without
-// data is never in sync.
+// 2.5 s. A follower says so if it refuses entries, but one whose disk hangs does not know.
 constexpr int kMaxStuckTicks = 50;
 // A node vouches this long for a silent replica, whose replies may be queued behind a lot of data. After that, another
 // leader may have a better connection.
@@ -42,9 +41,15 @@ void PeerTracker::Tick(const raft::Raft& raft) {
   }
 }
 
+void PeerTracker::OnMessage(const raft::Message& message) {
+  Peer& peer = peers_[message.from];
+  peer.last_message = ticks_;
+  peer.refuses_entries = message.refuses_entries;
+}
+
 void PeerTracker::OnWake(const raft::Raft& raft) {
   quiescent_ = false;
-  for (const auto& [peer, progress] : raft.progress()) OnMessage(peer);
+  for (const auto& [peer, progress] : raft.progress()) peers_[peer].last_message = ticks_;
 }
 
 bool PeerTracker::SentWithin(raft::ReplicaId peer, uint64_t ticks) const {
@@ -65,8 +70,11 @@ bool PeerTracker::IsResponsive(raft::ReplicaId peer, Instant now) const {
 bool PeerTracker::KeepsUp(const raft::Raft& raft, raft::ReplicaId id, raft::LogIndex match) const {
   // In a short log, even an empty replica lacks only a few entries.
   if (match == raft::LogIndex()) return false;
-  const auto peer = peers_.find(id);
-  if (peer != peers_.end() && peer->second.stuck_ticks == kMaxStuckTicks && peer->second.match == match) return false;
+  if (const auto found = peers_.find(id); found != peers_.end()) {
+    const Peer& peer = found->second;
+    if (peer.refuses_entries && match < raft.commit()) return false;
+    if (peer.stuck_ticks == kMaxStuckTicks && peer.match == match) return false;
+  }
   return (!recent_ends_.empty() && match >= recent_ends_.front()) || LacksLittle(raft, match);
 }
 
@@ -153,11 +161,14 @@ std::vector<FollowerPosition> PeerTracker::Positions(const raft::Raft& raft, Ins
 std::vector<CopyState> PeerTracker::Report(const raft::Raft& raft, Instant now) const {
   // Until a membership change is committed, some replicas do not know who may elect them.
   const bool stable = !raft.ChangePending();
-  std::vector<CopyState> replicas = {{.node = NodeOf(raft.options().id), .voter = true, .ready = stable}};
+  std::vector<CopyState> replicas = {
+      {.node = NodeOf(raft.options().id), .voter = true, .in_sync = true, .ready = stable}};
   for (const auto& [peer, progress] : raft.progress()) {
+    const bool in_sync = IsInSync(raft, peer, now);
     replicas.push_back({.node = NodeOf(peer),
                         .voter = raft.configuration().IsVoter(peer),
-                        .ready = stable && IsInSync(raft, peer, now),
+                        .in_sync = in_sync,
+                        .ready = stable && in_sync,
                         .entries_behind = raft.log().last_index() - progress.match});
   }
   return replicas;

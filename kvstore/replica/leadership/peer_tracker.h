@@ -30,7 +30,7 @@ class PeerTracker {
 
   void Tick(const raft::Raft& raft);
   uint64_t ticks() const { return ticks_; }
-  void OnMessage(raft::ReplicaId from) { peers_[from].last_message = ticks_; }
+  void OnMessage(const raft::Message& message);
   // While the shard is quiescent, a peer's silence means nothing.
   void OnQuiesce() { quiescent_ = true; }
   void OnWake(const raft::Raft& raft);
@@ -55,6 +55,7 @@ class PeerTracker {
  private:
   struct Peer {
     std::optional<uint64_t> last_message;  // a tick
+    bool refuses_entries = false;          // as its last message said
     // Only a leader keeps these two.
     raft::LogIndex match;  // at the last tick
     int stuck_ticks = 0;   // how long it has lacked committed entries without taking any

@@ -41,6 +41,7 @@ void Set(const raft::Message& message, RaftMessage& out) {
   out.set_hint_term(message.hint_term.value());
   out.set_transfer(message.transfer);
   out.set_for_reads(message.for_reads);
+  out.set_refuses_entries(message.refuses_entries);
   out.set_read_round(message.read_round);
   if (message.kind != raft::MessageKind::kSnapshot) return;
   ToProto(message.snapshot.at, *out.mutable_snapshot());
@@ -64,6 +65,7 @@ absl::StatusOr<raft::Message> Get(const RaftMessage& from) {
                         .hint_term = raft::Term(from.hint_term()),
                         .transfer = from.transfer(),
                         .for_reads = from.for_reads(),
+                        .refuses_entries = from.refuses_entries(),
                         .read_round = from.read_round(),
                         .snapshot = {FromProto(from.snapshot()), from.snapshot_reference()}};
   message.entries.reserve(static_cast<size_t>(from.entries_size()));

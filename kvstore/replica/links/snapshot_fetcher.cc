@@ -22,10 +22,6 @@ constexpr Duration kRetryUntilMeasured = absl::Milliseconds(250);
 constexpr Duration kRetryWhenDamaged = absl::Minutes(10);
 // A smaller snapshot is not worth files of its own.
 constexpr size_t kMinImportBytes = 1 << 20;
-// A need that was learned is forgotten after this time, because the shard may have shrunk. If no node reports the
-// shard's size, only another transfer can find that out.
-constexpr Duration kLearnedNeedLasts = absl::Minutes(1);
-constexpr Duration kUnreportedNeedLasts = absl::Minutes(30);
 // Ten minutes. By then the replica has caught up by log, or its leader is gone.
 constexpr int kTicksUntilUnfinishedIsDropped = 600;
 constexpr char kSnapshotDoesNotFit[] = "the Raft snapshot does not fit above the disk reserve";
@@ -141,17 +137,9 @@ void SnapshotFetcher::BeginFetches(Context& context) {
 }
 
 std::unique_ptr<SpaceReservation> SnapshotFetcher::Reserve(const FetchState& what) {
-  SpaceClaim claim{.use = SpaceUse::kTransfer, .shard = what.shard, .bytes = PeakBytes(what.bytes)};
+  const SpaceClaim claim{.use = SpaceUse::kTransfer, .shard = what.shard, .bytes = PeakBytes(what.bytes)};
   // The map is small, and a full cluster needs it to add nodes.
   if (what.shard == kMapShard) return disk_.space->Reserve(claim, SpaceLimit::kNone);
-  if (const auto learned = learned_needs_.find(what.shard); learned != learned_needs_.end()) {
-    // A size that is reported now is better than one that was guessed without a report, as just after a start.
-    if (learned->second.unreported && what.bytes > 0) {
-      learned_needs_.erase(learned);
-    } else {
-      claim.bytes = std::max(claim.bytes, learned->second.bytes);
-    }
-  }
   std::optional<StateId> begun;
   if (const auto found = unfinished_.find(what.shard); found != unfinished_.end()) begun = found->second.state;
   std::unique_ptr<SpaceReservation> space = disk_.space->Reserve(claim, SpaceLimit::kSpareSpace, begun);
@@ -160,13 +148,8 @@ std::unique_ptr<SpaceReservation> SnapshotFetcher::Reserve(const FetchState& wha
   return what.needed_for_quorum ? disk_.space->Reserve(claim, SpaceLimit::kUsableReserve) : nullptr;
 }
 
-// The shard's size may not have been reported. Without what was learned here, the same transfer would begin again.
-void SnapshotFetcher::GiveUpForSpace(StateId state, Fetch& fetch, Context& context) {
-  const ShardId shard = fetch.what.shard;
-  const bool unreported = fetch.what.bytes == 0;
-  learned_needs_[shard] = {.bytes = PeakBytes(disk_.space->SizeOf(state).bytes + fetch.part_bytes),
-                           .until = context.Now() + (unreported ? kUnreportedNeedLasts : kLearnedNeedLasts),
-                           .unreported = unreported};
+// Unlike End, this lets go of what has been written.
+void SnapshotFetcher::GiveUpForSpace(StateId state, Context& context) {
   fetches_.extract(state).mapped().reply(absl::ResourceExhaustedError(kSnapshotDoesNotFit));
   BeginFetches(context);
 }
@@ -181,7 +164,7 @@ void SnapshotFetcher::Fill(StateId state, Fetch fetch, Context& context) {
 void SnapshotFetcher::RequestPieces(StateId state, Fetch& fetch, Context& context) {
   // Requests leave in order, since the sender ends the transfer with the last piece. Hashes depend on the layout, which
   // is written with the first.
-  if (fetch.hashing || (fetch.resumes && fetch.part != nullptr && !fetch.has_written)) return;
+  if (fetch.hashing || (fetch.resumes && fetch.phase != Phase::kGathering && !fetch.has_written)) return;
   const std::vector<std::string> places = fetch.window.TakeRequests(context.Now());
   if (!fetch.resumes || places.empty()) {
     for (const std::string& place : places) SendRequest(fetch, place, std::nullopt);
@@ -227,7 +210,7 @@ void SnapshotFetcher::OnPiece(const std::string& peer, Frame piece, Context& con
 }
 
 void SnapshotFetcher::Advance(StateId state, Fetch& fetch, Context& context) {
-  while (fetch.part == nullptr) {
+  while (fetch.phase == Phase::kGathering) {
     const std::optional<Frame> piece = fetch.window.TakeNext();
     if (!piece.has_value()) break;
     if (const absl::Status gathered = Gather(*piece, fetch); !gathered.ok()) return End(state, gathered, context);
@@ -263,20 +246,21 @@ absl::Status SnapshotFetcher::Gather(const Frame& piece, Fetch& fetch) {
 
 void SnapshotFetcher::RetryWrite(StateId state, Context& context) {
   const auto found = fetches_.find(state);
-  if (found != fetches_.end() && found->second.stalled) WriteOut(state, found->second, context);
+  if (found != fetches_.end() && found->second.phase == Phase::kWaitingToWrite) WriteOut(state, found->second, context);
 }
 
 bool SnapshotFetcher::WriteOut(StateId state, Fetch& fetch, Context& context) {
   const Admission admission = fetch.space->Admit(fetch.part_bytes);
   if (admission == Admission::kNoSpace) {
-    GiveUpForSpace(state, fetch, context);
+    GiveUpForSpace(state, context);
     return false;
   }
-  fetch.stalled = admission == Admission::kRetry;
-  if (fetch.stalled) {
+  if (admission == Admission::kRetry) {
+    fetch.phase = Phase::kWaitingToWrite;
     context.After(kRetryUntilMeasured, RetrySnapshotWrite{state});
     return true;
   }
+  fetch.phase = Phase::kWriting;
   auto write = [&states = disk_.states, state, hold = fetch.hold, part = fetch.part, import = fetch.import] {
     return WritePart(states, state, *part, import);
   };
@@ -289,14 +273,15 @@ bool SnapshotFetcher::WriteOut(StateId state, Fetch& fetch, Context& context) {
     const bool damaged = absl::IsDataLoss(written);
     if (damaged && !absl::IsAborted(disk_.states.GiveUp())) return disk_.exit(written);
     // Otherwise the disk is behind with its flushes, or full, or no thread is free.
-    fetch.stalled = !fetch.lost && (damaged || absl::IsUnavailable(written) || absl::IsResourceExhausted(written));
-    if (fetch.stalled) {
+    if (!fetch.ends_after_part && (damaged || absl::IsUnavailable(written) || absl::IsResourceExhausted(written))) {
+      fetch.phase = Phase::kWaitingToWrite;
       const Duration pause = absl::IsUnavailable(written) ? kRetryWhenBusy : kRetryWhenFull;
       context.After(damaged ? kRetryWhenDamaged : pause, RetrySnapshotWrite{state});
       return;
     }
     if (!written.ok() || fetch.part->applied.has_value()) return End(state, std::move(fetched), context);
-    if (fetch.lost) return End(state, absl::UnavailableError(kGone), context);
+    if (fetch.ends_after_part) return End(state, absl::UnavailableError(kGone), context);
+    fetch.phase = Phase::kGathering;
     fetch.part = nullptr;
     fetch.has_written = true;
     fetch.progress = context.Now();
@@ -310,7 +295,6 @@ void SnapshotFetcher::End(StateId state, absl::StatusOr<FetchedState> outcome, C
   fetch.space = nullptr;  // the next fetch may need it
   if (outcome.ok()) {
     outcome->hold = std::move(fetch.hold);
-    learned_needs_.erase(fetch.what.shard);
     cluster_.health().events().Add({NodeEvent::Kind::kSnapshot, ReplicaName(fetch.what.shard, cluster_.self().name),
                                     absl::StrCat("has got its state from ", fetch.peer)});
   } else {
@@ -331,8 +315,8 @@ bool SnapshotFetcher::TryCancel(ShardId shard, Context& context) {
   const auto of_shard = [&](const auto& each) { return each.second.what.shard == shard; };
   for (auto fetch = std::ranges::find_if(fetches_, of_shard); fetch != fetches_.end();
        fetch = std::ranges::find_if(fetches_, of_shard)) {
-    if (fetch->second.part != nullptr && !fetch->second.stalled) {
-      fetch->second.lost = true;
+    if (fetch->second.phase == Phase::kWriting) {
+      fetch->second.ends_after_part = true;
       return false;
     }
     End(fetch->first, absl::CancelledError("the replica is erased"), context);
@@ -347,8 +331,8 @@ void SnapshotFetcher::OnPeerLost(const std::string& peer, Context& context) {
   for (auto& [state, fetch] : fetches_) {
     if (fetch.peer != peer) continue;
     // Another fetch may go on with this state, and must not do so beside a write.
-    if (fetch.part != nullptr) {
-      fetch.lost = true;
+    if (fetch.phase != Phase::kGathering) {
+      fetch.ends_after_part = true;
     } else {
       ended.push_back(state);
     }
@@ -358,21 +342,13 @@ void SnapshotFetcher::OnPeerLost(const std::string& peer, Context& context) {
 
 void SnapshotFetcher::Tick(Context& context) {
   for (auto& [shard, reply] : std::exchange(cancelling_, {})) Cancel(shard, std::move(reply), context);
-  std::erase_if(learned_needs_, [&](const auto& need) { return need.second.until <= context.Now(); });
-  // The planner must hear of a need that no report shows, or it would move the replica here again as soon as it has
-  // moved it away.
-  for (const auto& [shard, need] : learned_needs_) {
-    const auto is_fetched = [id = shard](const auto& each) { return each.second.what.shard == id; };
-    if (!need.unreported || std::ranges::any_of(fetches_, is_fetched)) continue;
-    disk_.space->Expect({.shard = shard, .bytes = need.bytes});
-  }
   // Users' writes need the space more than a transfer that may never resume.
   if (disk_.space->volumes().value_or(VolumeSpace()).spare_bytes < 0) unfinished_.clear();
   for (auto& [shard, unfinished] : unfinished_) ++unfinished.ticks;
   std::erase_if(unfinished_, [](const auto& each) { return each.second.ticks > kTicksUntilUnfinishedIsDropped; });
   std::vector<StateId> stuck;
   for (auto& [state, fetch] : fetches_) {
-    if (fetch.part != nullptr) continue;
+    if (fetch.phase != Phase::kGathering) continue;
     if (context.Now() - fetch.progress > Snapshots::kPatience) {
       stuck.push_back(state);
     } else if (context.Now() - fetch.progress > kAskAgain) {

@@ -37,6 +37,13 @@ class SnapshotFetcher {
   void Tick(Context& context);
 
  private:
+  // A fetch writes its state in parts, and goes through these phases for each. It requests pieces in all of them.
+  enum class Phase : uint8_t {
+    kGathering,       // until enough pieces for a part have arrived
+    kWriting,         // a blocking thread has the part, so the fetch cannot end now
+    kWaitingToWrite,  // the account or the store has put the part off, and a timer tries again
+  };
+
   struct Fetch {
     FetchState what;
     Reply<FetchedState> reply;
@@ -51,7 +58,8 @@ class SnapshotFetcher {
     std::optional<AppliedPoint> moment = std::nullopt;  // all pieces are of this one
     std::string layout = {};                            // and have this boundary
     size_t piece_bytes = Snapshots::kPieceBytes;        // the sender's
-    bool hashing = false;
+    bool hashing = false;                               // whether the next requests wait for their hashes
+    Phase phase = Phase::kGathering;
     // What has come and is not written yet.
     StateChange gathered = {};
     size_t gathered_bytes = 0;
@@ -59,8 +67,7 @@ class SnapshotFetcher {
     size_t part_bytes = 0;
     bool import = false;
     bool has_written = false;
-    bool stalled = false;  // it could not be written, and is to be tried again
-    bool lost = false;     // the other node is gone, so the fetch ends after this part
+    bool ends_after_part = false;  // it was cancelled, or the other node is gone
   };
 
   // The state of a transfer that has ended early, in which the next one resumes.
@@ -70,17 +77,10 @@ class SnapshotFetcher {
     int ticks = 0;
   };
 
-  // What a transfer has turned out to need, if that was more than it had reserved.
-  struct LearnedNeed {
-    uint64_t bytes = 0;
-    Instant until;
-    bool unreported = false;  // no node had reported the shard's size
-  };
-
   void BeginFetches(Context& context);
   // Null if the state does not fit.
   std::unique_ptr<SpaceReservation> Reserve(const FetchState& what);
-  void GiveUpForSpace(StateId state, Fetch& fetch, Context& context);
+  void GiveUpForSpace(StateId state, Context& context);
   void Fill(StateId state, Fetch fetch, Context& context);
   // Gathers the pieces that have arrived, writes them when a part is complete, and requests more.
   void Advance(StateId state, Fetch& fetch, Context& context);
@@ -104,7 +104,6 @@ class SnapshotFetcher {
   std::map<StateId, Fetch> fetches_;  // by the state that they fill
   std::map<ShardId, Unfinished> unfinished_;
   std::map<ShardId, Reply<void>> cancelling_;
-  std::map<ShardId, LearnedNeed> learned_needs_;
 };
 
 }  // namespace troupe

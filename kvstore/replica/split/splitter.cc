@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kvstore/replica/commands/command.h"
+#include "kvstore/replica/commands/inheritance_cleanup.h"
 
 namespace troupe::replica {
 
@@ -29,6 +30,9 @@ SplitAction Splitter::NextAction(const raft::Raft& raft, Instant now) {
   if (!idle()) {
     const SpaceAccount& account = *host_.disk.space;
     facts.may_begin &= !account.AwaitsSizeOf(state_.id());
+    // Before the cleanup, both children would get the history of the shard's sibling too. A sealed shard serves nobody,
+    // so it waits for neither.
+    if (!facts.sealed) facts.may_begin &= !NeedsCleanup(applied) && !account.AwaitsSpaceOfLastSplit();
     facts.needed_bytes = Claim().bytes;
     facts.transfer_needs_space = account.SplitShouldGiveWay();
     if (const std::optional<VolumeSpace> volumes = account.volumes()) facts.spare_bytes = volumes->spare_bytes;

@@ -263,6 +263,35 @@ TEST_F(FiniteDisksTest, ANodeThatMissedSplitsErasesTheParentsEarly) {
   ExpectBalance();
 }
 
+TEST_F(FiniteDisksTest, AParentWithoutItsDataAsksForNoSnapshotOnceItHasSplit) {
+  StopANodeThatIsTight();
+  ASSERT_TRUE(Fill(0, 40));
+  cluster.Start("n3");
+  ASSERT_TRUE(RunUntil(absl::Minutes(1), [&] { return space.SizeOf("n3", 0).bytes == 0; }));
+  ASSERT_TRUE(cluster.open_disk("n3").states.Flush().ok());
+  cluster.Kill("n3");
+  ASSERT_TRUE(Fill(0, 200));
+  ASSERT_TRUE(SetShards(4).ok());
+  ASSERT_TRUE(Eventually([&] { return node().map().shards() == 4; }));
+  RunFor(absl::Seconds(10));
+  cluster.Start("n3");
+  ExpectStatus("waits for disk space: n3 needs");
+  RunFor(absl::Seconds(20));
+  const uint64_t sent = cluster.network().bytes_sent(Lane::kBulk);
+  RunFor(absl::Seconds(10));
+  EXPECT_EQ(cluster.network().bytes_sent(Lane::kBulk), sent);
+}
+
+TEST_F(FiniteDisksTest, AFollowerThatRefusesEntriesIsOutOfSyncAtOnce) {
+  ASSERT_TRUE(Form({900, 900, 900}));
+  cluster.disk_capacities["n3"] = kReserve / 8;
+  RunFor(absl::Seconds(10));
+  ASSERT_THAT(Placed().under_replicated_shards(), testing::Not(testing::Contains(0)));
+  ASSERT_TRUE(Write(0, 0).ok());
+  RunFor(absl::Milliseconds(200));
+  EXPECT_THAT(Placed().under_replicated_shards(), testing::Contains(0));
+}
+
 TEST_F(FiniteDisksTest, CatchingUpByLogStopsAtTheReserveAndThenTakesASnapshot) {
   cluster.max_log_bytes = 64 << 20;
   StopANodeThatIsTight();

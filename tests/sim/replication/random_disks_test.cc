@@ -93,7 +93,12 @@ class RandomTrial : FiniteCluster {
     if (!status.ok() || status->nodes_may_fail() == 0) return "";
     const std::string stopped = AnyNodeButTheFirst();
     cluster.Kill(stopped);
+    // The shards must do without snapshot transfers.
+    cluster.network().intercept = [](Lane lane, std::string& frame) {
+      if (lane == Lane::kBulk) frame.clear();
+    };
     const bool serves = Eventually([&] { return AllShardsServe(); }, absl::Seconds(5));
+    cluster.network().intercept = nullptr;
     if (!serves) return absl::StrCat("a shard cannot do without ", stopped, "\n", Status());
     cluster.Start(stopped);
     return "";

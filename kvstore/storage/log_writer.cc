@@ -154,11 +154,16 @@ absl::Status LogWriter::WriteRound(const std::vector<Waiting>& round) {
     if (!waiting.write.empty()) writes.push_back(&waiting.write);
   }
   if (writes.empty()) return absl::OkStatus();
-  watch_->round_began = std::max<int64_t>(1, executor_.Now().nanos());
+  const Instant began = executor_.Now();
+  watch_->round_began = std::max<int64_t>(1, began.nanos());
   if (!watch_->armed.exchange(true)) Arm(executor_, watch_, exit_);
   absl::Status written = store_.Write(writes, sync);
   watch_->round_began = 0;
-  if (sync) NoteTime(executor_.Now() - asked_for_round_);
+  if (!sync) return written;
+  // The wait for a processor does not count, or a busy machine would pass for a slow disk. Simulated time stands still
+  // during a write, so there the wait before the round is the disk's time.
+  const Instant ended = executor_.Now();
+  NoteTime(ended - (ended > began ? began : asked_for_round_));
   return written;
 }
 

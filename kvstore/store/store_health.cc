@@ -224,6 +224,9 @@ void StoreHealth::LookAtDisk(const Beats::DiskNews& disk) {
                               .own = true},
                              kLasts);
   }
+  LOG_IF(INFO, disk.slow && looks_at_slow_disk_ == 0)
+      << "node " << node << " hands over its shards, because its disk seems slow: " << disk.round_micros / 1000
+      << " ms for a write with its sync";
   looks_at_slow_disk_ = disk.slow ? std::min(looks_at_slow_disk_ + 1, kLooksUntilDisksCompare) : 0;
   if (looks_at_slow_disk_ == kLooksUntilDisksCompare) {
     cluster_.health().Report(

@@ -17,10 +17,14 @@ def directory_format(at: node.Node) -> int:
     return int(number)
 
 
+def cluster_version(at: node.Node) -> int:
+    version: int = at.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).cluster_version
+    return version
+
+
 def assert_version(at: node.Node, expected: int) -> None:
     """Both the running node's cluster and its directory must have this version."""
-    version = at.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).cluster_version
-    found = (version, directory_format(at))
+    found = (cluster_version(at), directory_format(at))
     assert found == (expected, expected), f"{at.name} has the cluster version and format {found}, not {expected}"
 
 

@@ -198,6 +198,8 @@ class FormatsTest(FixtureCase):
             self.assertEqual("converted" in n1.log(), version < 9)
             logged = len(n1.log())
             self.assertEqual(n1.start().unconverted_replicas(), 0)
+            # The map's log has the new version, but a node starts with the map that it last saved.
+            node.wait_until("the map is current", lambda: stored_data.cluster_version(n1) == node.NEWEST_VERSION)
             stored_data.assert_version(n1, node.NEWEST_VERSION)
             self.assert_lists_keys_of(name, n1)
             self.assert_has_the_rest(n1, root, version)

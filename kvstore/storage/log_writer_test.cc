@@ -1,5 +1,6 @@
 #include "kvstore/storage/log_writer.h"
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -31,6 +32,7 @@ class NotingStore final : public LogStore {
       }
       round += " ";
     }
+    during_write();
     rounds.push_back(round + (sync ? "sync" : "no sync"));
     return answer;
   }
@@ -45,6 +47,7 @@ class NotingStore final : public LogStore {
 
   std::vector<std::string> rounds;
   absl::Status answer;
+  std::function<void()> during_write = [] {};
 };
 
 class LogWriterTest : public testing::Test {
@@ -196,6 +199,16 @@ TEST_F(LogWriterTest, OneStalledSyncDoesNotChangeTheLatency) {
   EXPECT_EQ(writer_.round_micros(), 1000);
   for (int i = 0; i < 8; ++i) sync_in(absl::Milliseconds(40));
   EXPECT_EQ(writer_.round_micros(), 40'000);
+}
+
+TEST_F(LogWriterTest, TheWaitForAProcessorIsNotTheLatencyOfTheDisk) {
+  store_.during_write = [this] { simulator_.RunFor(absl::Milliseconds(1)); };
+  for (int i = 0; i < 10; ++i) {
+    Write(Vote(0), "vote");
+    simulator_.RunFor(absl::Milliseconds(20));
+    RunRound();
+  }
+  EXPECT_EQ(writer_.round_micros(), 1000);
 }
 
 TEST_F(LogWriterTest, AProbeSyncsOnlyWhenTheDiskIsIdle) {

@@ -9,6 +9,7 @@
 #include "durable/actors/activation/cycle_probes.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/hosts/virtual_endpoint.h"
+#include "durable/actors/owner/call_checks.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/shard_owner.h"
 #include "kvstore/keyspace/split_error.h"

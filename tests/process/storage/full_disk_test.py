@@ -21,9 +21,10 @@ FULL = "are full, and "
 
 # Both scripts get the mount point and the free bytes.
 MOUNT_TMPFS = 'mount -t tmpfs -o size="$1" tmpfs "$0"'
-# XFS has a minimum size, so a file takes the excess.
+# XFS has a minimum size, so a file takes the excess. A new data directory may contain only lost+found.
 MOUNT_XFS = """image=$(mktemp -p /dev/shm) && truncate -s $(($1 + (400 << 20))) "$image" && mkfs.xfs -q "$image" &&
-    mount -o loop "$image" "$0" && rm "$image" && fallocate -l $(($(stat -fc '%a * %S' "$0") - $1)) "$0/excess" """
+    mount -o loop "$image" "$0" && rm "$image" && mkdir "$0/lost+found" &&
+    fallocate -l $(($(stat -fc '%a * %S' "$0") - $1)) "$0/lost+found/excess" """
 
 
 class SmallDisk:

@@ -283,7 +283,7 @@ TEST_P(SplitCoordinationTest, TheHistoryDoesNotGrowWithTheNumberOfShards) {
   ASSERT_TRUE(cluster_.Eventually([&] { return watcher.synced(); }));
   handle.reset();
   for (int round = 1; round <= kRounds; ++round) ASSERT_TRUE(PutAll("k", kKeys, round).ok());
-  // Each restart interrupts some cleanups, and further splits begin during others.
+  // Each restart interrupts some cleanups.
   cluster_.RequestShards(8);
   for (const int splits : {1, 3, 5}) {
     ASSERT_TRUE(cluster_.Eventually([&] { return cluster_.splits() >= splits; }));
@@ -299,6 +299,24 @@ TEST_P(SplitCoordinationTest, TheHistoryDoesNotGrowWithTheNumberOfShards) {
   cluster_.RunFor(absl::Seconds(5));
   EXPECT_THAT(watcher.Events(), SizeIs(kKeys * kRounds));
   EXPECT_EQ(DifferenceOfCopies(cluster_.disks()), "");
+}
+
+TEST_P(SplitCoordinationTest, AChildSplitsOnlyOnceItHasDroppedItsSiblingsHistory) {
+  TestWatcher watcher("k");
+  WatchHandle handle = Watch("n1", watcher);
+  ASSERT_TRUE(cluster_.Eventually([&] { return watcher.synced(); }));
+  handle.reset();
+  for (int round = 1; round <= 300; ++round) ASSERT_TRUE(PutAll("k", 100, round).ok());
+  cluster_.RequestShards(3);
+  ASSERT_TRUE(cluster_.Eventually([&] { return cluster_.splits() >= 1; }));
+  const MemoryDisk& disk = *cluster_.disks().front();
+  const auto copy_has_begun = [&] {
+    const auto& states = disk.states->now().states;
+    return std::ranges::any_of(states, [](const auto& state) { return !state.second.applied.has_value(); });
+  };
+  for (int step = 0; step < 10'000 && !copy_has_begun(); ++step) cluster_.RunFor(absl::Milliseconds(1));
+  ASSERT_TRUE(copy_has_begun());
+  EXPECT_TRUE(StateOf(disk.states->now(), disk.logs->now().logs.at(1).copy.state)->applied->cleanup.done);
 }
 
 TEST_P(SplitCoordinationTest, RevokingALeaseWritesNoMoreAfterSplits) {

@@ -7,6 +7,15 @@
 #include "kvstore/replica/commands/command.h"
 
 namespace troupe::replica {
+namespace {
+
+uint64_t HistoryOfOtherShards(const NodeSpace& space, ShardId shard) {
+  uint64_t bytes = 0;
+  for (const auto& [other, size] : space.replicas) bytes += other == shard ? 0 : size.history_bytes;
+  return bytes;
+}
+
+}  // namespace
 
 bool HistoryTrimmer::Tick(raft::Raft& raft, const HistoryExtent& history, Instant now) {
   if (!history.enabled || now < next_check_) return false;
@@ -27,8 +36,9 @@ bool HistoryTrimmer::IsWanted(const raft::Raft& raft, Instant now) const {
     if (space == nullptr) return false;
     if (const SpaceClaim* const transfer = space->WaitingTransferOf(shard_)) {
       // The snapshot includes the history. Watchers lose that only if the snapshot then fits, if need be in the place
-      // of the follower's outdated state.
-      const uint64_t saved = PeakBytes(size.bytes) - PeakBytes(size.bytes - size.history_bytes);
+      // of the follower's outdated state. The follower asks for trims of its other shards once those are enough.
+      const uint64_t saved =
+          PeakBytes(size.bytes) - PeakBytes(size.bytes - size.history_bytes) + HistoryOfOtherShards(*space, shard_);
       const uint64_t missing = transfer->missing_bytes, droppable = space->SizeOf(shard_).bytes;
       return missing <= saved || (missing > droppable && missing - droppable <= saved);
     }

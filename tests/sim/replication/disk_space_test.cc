@@ -344,6 +344,17 @@ TEST_F(FiniteDisksTest, TheHistoryGivesWayToASnapshotThatItWouldMakeTooLarge) {
   EXPECT_TRUE(Eventually([&] { return Placed().balanced(); }, absl::Seconds(30))) << Status();
 }
 
+TEST_F(FiniteDisksTest, TheHistoriesOfSeveralShardsGiveWayIfASnapshotFitsOnlyWithoutAllOfThem) {
+  ASSERT_TRUE(Form({900, 900, 175}));
+  for (const ShardId shard : {1, 2}) ASSERT_TRUE(Fill(shard, 20));
+  cluster.Kill("n3");
+  ASSERT_TRUE(Fill(0, 100));
+  Watch();
+  for (const ShardId shard : {0, 1, 2}) ASSERT_TRUE(Fill(shard, 20));
+  cluster.Start("n3");
+  ExpectBalance();
+}
+
 TEST_F(FiniteDisksTest, AnOutdatedReplicaIsDroppedIfItsHistoryFillsTheDisk) {
   ASSERT_TRUE(Form({900, 900, 900}));
   Watch();

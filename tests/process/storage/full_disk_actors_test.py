@@ -68,7 +68,6 @@ class FullDiskActorsTest(node.NodeTest):
         self.topics.CreateTopic(topics_pb2.CreateTopicRequest(topic="t"), timeout=DEADLINE)
 
         def append():
-            time.sleep(0.02)  # the node measures its disk only once a second
             return succeeds(
                 self.topics.Append, topics_pb2.AppendRequest(topic="t", messages=[{"data": os.urandom(500_000)}])
             )

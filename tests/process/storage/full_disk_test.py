@@ -62,6 +62,7 @@ class SmallDisk:
                 os.posix_fallocate(file.fileno(), file.tell(), excess)
 
     def make_room(self):
+        os.truncate(self.filler, 0)  # XFS frees a removed file only in the background
         os.remove(self.filler)
 
 

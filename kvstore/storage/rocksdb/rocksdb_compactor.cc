@@ -257,7 +257,7 @@ absl::Status Compactor::CompactIfMostlyDeleted() {
   return step.inputs.empty() ? absl::OkStatus() : Run(db_, step).status();
 }
 
-absl::Status Compactor::CompactInSteps(uint64_t preferred_bytes) {
+absl::Status Compactor::CompactInSteps(uint64_t preferred_bytes, uint64_t max_bytes) {
   // Later writes wait for the next call, so this one ends under any load.
   const rocksdb::SequenceNumber newest = db_.GetLatestSequenceNumber();
   StepOutputs outputs;
@@ -265,9 +265,10 @@ absl::Status Compactor::CompactInSteps(uint64_t preferred_bytes) {
   while (true) {
     const TableLevels levels = ListTables(db_, newest, outputs);
     // Smaller steps come first: one that takes the whole budget may leave too little space to accept deletes.
-    std::optional<CompactionStep> step = PlanCompaction(levels, std::min(preferred_bytes, budget_() / 2));
-    if (!step.has_value()) step = PlanCompaction(levels, budget_() / 2);
-    if (!step.has_value()) step = PlanCompaction(levels, budget_());
+    const auto plan = [&](uint64_t bytes) { return PlanCompaction(levels, std::min(bytes, max_bytes)); };
+    std::optional<CompactionStep> step = plan(std::min(preferred_bytes, budget_() / 2));
+    if (!step.has_value()) step = plan(budget_() / 2);
+    if (!step.has_value()) step = plan(budget_());
     if (!step.has_value()) return damage;
     const absl::StatusOr<std::vector<std::string>> paths = Run(db_, *step);
     if (absl::IsDataLoss(paths.status())) {

@@ -42,8 +42,8 @@ class Compactor {
   // however large the tables are.
   absl::Status CompactIfMostlyDeleted();
   // Follows PlanCompaction until it has no further step. Writes nothing if nothing was flushed since the last time.
-  // A step writes no more than `preferred_bytes` if there is such a step.
-  absl::Status CompactInSteps(uint64_t preferred_bytes = UINT64_MAX);
+  // A step writes no more than `preferred_bytes` if there is such a step, and never more than `max_bytes`.
+  absl::Status CompactInSteps(uint64_t preferred_bytes = UINT64_MAX, uint64_t max_bytes = UINT64_MAX);
   // Follows PlanSplitsAround, so that the range's rows in the last level have tables of their own.
   absl::Status SplitTablesAround(const DeletedRange& range);
 

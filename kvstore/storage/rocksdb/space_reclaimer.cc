@@ -85,8 +85,11 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, con
   if (reclaim || (!automatic && states_.has_backlog())) {
     // The node would reject writes while a step borrowed too much of the reserve (RoomOf), and background work would
     // give up if a step took its reserved space.
-    const uint64_t step_bytes = std::max(spare - std::min(spare, demand.reserved_bytes), reserved / 8 * 3);
-    status.Update(states_.CompactInSteps(room == DiskRoom::kEnough ? step_bytes : UINT64_MAX));
+    const uint64_t unreserved = spare - std::min(spare, demand.reserved_bytes);
+    const uint64_t step_bytes = room == DiskRoom::kEnough ? std::max(unreserved, reserved / 8 * 3) : UINT64_MAX;
+    // Larger steps can wait for that work to end, unless the work itself waits for level 0 to shrink.
+    const bool can_wait = room == DiskRoom::kEnough && demand.reserved_bytes > 0 && !states_.has_backlog();
+    status.Update(states_.CompactInSteps(step_bytes, can_wait ? unreserved : UINT64_MAX));
   }
   if (--ticks_before_slow_ranges_ < 0) status.Update(CompactSlowRanges(automatic));
   return status;

@@ -167,6 +167,19 @@ TEST_F(SpaceReclaimerTest, PartialDeletesAreReclaimedWithFarLessFreeSpaceThanLiv
   }
 }
 
+TEST_F(SpaceReclaimerTest, APassThatCanWaitLeavesReservedSpaceAlone) {
+  Fill();
+  DeleteEvery(4);
+  capacity_ = 45 * kMiB;
+  const auto pass = [this](uint64_t reserved_bytes) {
+    const SpaceDemand demand{.wants_compaction = true, .reserved_bytes = reserved_bytes};
+    EXPECT_EQ(reclaimer_->Tick(DiskRoom::kEnough, kReserve, demand), absl::OkStatus());
+    return Used();
+  };
+  EXPECT_GT(pass(/*reserved_bytes=*/25 * kMiB), 20'000'000u);
+  EXPECT_LT(pass(/*reserved_bytes=*/0), 15'500'000u);
+}
+
 TEST_F(SpaceReclaimerTest, DeletesInOneSlotAreReclaimedAfterARestart) {
   prefix_ = "{tag}";
   Fill();

@@ -277,6 +277,14 @@ TEST_F(SplitReportTest, OnlyALiveReplicaThatStillDividesMayLag) {
   EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(7));
 }
 
+TEST_F(SplitReportTest, AChildThatFetchesASnapshotIsNotInSync) {
+  Divide();
+  snapshot_.shards[7]->copies[2].ready = false;
+  EXPECT_EQ(AssessReplication(snapshot_).nodes_may_fail, 1U);
+  snapshot_.conditions.space[3] = std::make_shared<NodeSpace>(NodeSpace{.running = {{.shard = 7}}});
+  EXPECT_EQ(AssessReplication(snapshot_).nodes_may_fail, 0U);
+}
+
 TEST_F(SplitReportTest, NamesWhatDefersAPlannedSplit) {
   snapshot_.map.wanted_shards = kShards;
   snapshot_.map.planned_shards = 2 * kShards;

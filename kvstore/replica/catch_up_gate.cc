@@ -27,8 +27,9 @@ bool CatchUpGate::Admits(const raft::Raft& raft, const raft::Message& message, I
   } else if (!paused_since_.has_value()) {
     paused_since_ = now;
   }
-  if (admission != Admission::kRetry) refuses_entries_ = admission == Admission::kNoSpace;
-  return admission == Admission::kGranted;
+  // The leader must hear of that wait too: nodes with such disks keep short logs, so it can end with a snapshot.
+  refuses_entries_ = admission != Admission::kGranted;
+  return !refuses_entries_;
 }
 
 void CatchUpGate::AnnounceRefusal(std::vector<raft::Message>& outgoing) const {

@@ -62,7 +62,8 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
   const bool dividing = snapshot.dividing.contains(shard) && map_group != nullptr && conditions.HasQuorum(*map_group);
   for (const CopyState& replica : state->copies) {
     if (!replica.voter) continue;
-    const bool may_yet_divide = dividing && !FetchesSnapshot(conditions, replica.node, shard);
+    const bool may_yet_divide =
+        dividing && replica.split == split::CopyStatus::kCopied && !FetchesSnapshot(conditions, replica.node, shard);
     const bool counts_as_ready = replica.ready || (replica.in_sync && has_grown) || may_yet_divide;
     ++counts.voters;
     // A leader calls a replica ready for a while after its node has stopped. Only the nodes of a map have a liveness.

@@ -96,6 +96,20 @@ void MarkDividing(const ClusterMap& published, const ShardMap& known, PlacementS
   }
 }
 
+// A child's leader does not know which of its followers have their copy of the parent, and so can divide at once.
+void NoteCopiesOfParents(uint32_t node, bool is_self, const Beats& beats, const ShardMap& known, Instant now,
+                         PlacementSnapshot& snapshot) {
+  for (const ShardId shard : snapshot.dividing) {
+    std::optional<ShardState>& state = snapshot.shards.at(shard);
+    if (!state.has_value()) continue;
+    const ShardId parent = known.IsRetired(shard) ? shard : known.ParentOf(shard).value();
+    for (CopyState& replica : state->copies) {
+      if (replica.node != node) continue;
+      replica.split = is_self ? beats.own_copy_status(parent) : beats.CopyStatusOf(node, parent, now);
+    }
+  }
+}
+
 }  // namespace
 
 PlacementObserver::PlacementObserver(Cluster& cluster, Router& router, std::shared_ptr<const Beats> beats,
@@ -163,6 +177,7 @@ PlacementSnapshot PlacementObserver::ObserveLocally(const std::vector<std::optio
     const Beats::DiskNews disk =
         node.id == self ? beats_->own_disk() : beats_->DiskOf(node.number, router_.executor().Now());
     if (disk.room >= DiskRoom::kNone) snapshot.unwritable.insert(node.number);
+    NoteCopiesOfParents(node.number, node.id == self, *beats_, router_.map(), router_.executor().Now(), snapshot);
   }
   for (const ProfiledNode& node : NodesNotIn(snapshot.map)) snapshot.joining.push_back({.name = node.name});
   for (const auto& [shard, leader] : Stalled()) snapshot.stalled.insert(shard);

@@ -216,6 +216,7 @@ class SplitReportTest : public testing::Test {
     snapshot_.map.split_phase = ClusterMap::SplitPhase::kOrdered;
   }
   void Divide() {
+    for (CopyState& replica : snapshot_.shards[0]->copies) replica.split = split::CopyStatus::kCopied;
     snapshot_.shards[6] = snapshot_.shards[7] = snapshot_.shards[0];
     snapshot_.shards.erase(0);
     snapshot_.dividing = {6, 7};
@@ -275,6 +276,13 @@ TEST_F(SplitReportTest, OnlyALiveReplicaThatStillDividesMayLag) {
   EXPECT_THAT(AssessReplication(without_map).under_replicated, ElementsAre(7));
   snapshot_.dividing.clear();
   EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(7));
+}
+
+TEST_F(SplitReportTest, AChildWhoseNodeHasNotCopiedTheParentIsNotInSync) {
+  Divide();
+  snapshot_.shards[7]->copies[2].ready = false;
+  snapshot_.shards[7]->copies[2].split = split::CopyStatus::kNone;
+  EXPECT_EQ(AssessReplication(snapshot_).nodes_may_fail, 0U);
 }
 
 TEST_F(SplitReportTest, AChildThatFetchesASnapshotIsNotInSync) {

@@ -21,6 +21,7 @@ constexpr int kMeasurementsBetweenCompactions = 10;
 constexpr int kMeasurementsBetweenHistoryDrops = 3;
 // A split is published and its parent erased some seconds after the copy has ended.
 constexpr int kMeasurementsToFreeParent = 4 + SpaceAccount::kMeasurementsToReclaim;
+constexpr int kMeasurementsToBeginSplit = 3;
 // btrfs can take 30 s to show the space of a dropped state.
 constexpr int kMeasurementsOfPromise = 40;
 // Between measurements, a leader may charge half of the spare space, and a small part of the disk reserve so that it
@@ -469,8 +470,12 @@ bool SpaceAccount::ShouldDropForHistory(StateId outdated) {
 SpaceDemand SpaceAccount::TakeDemand() {
   MutexLock lock(mutex_);
   const bool writes = std::ranges::any_of(running_, &Running::has_written);
+  // A compaction that began between two splits would rewrite the store beside the next copy.
+  const bool next_split_may_follow =
+      ended_split_.has_value() &&
+      now_ <= ended_split_->ended_at + kMeasurementsToFreeParent + kMeasurementsToBeginSplit;
   return {.wants_compaction = std::exchange(wants_compaction_, false),
-          .replaces_states = waiting_.empty() && (writes || now_ < reclaiming_until_),
+          .replaces_states = waiting_.empty() && (writes || now_ < reclaiming_until_ || next_split_may_follow),
           .reserved_bytes = ReservedBytes()};
 }
 

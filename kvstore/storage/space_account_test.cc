@@ -276,6 +276,7 @@ TEST_F(SpaceAccountTest, ASplitWaitsForTheSpaceOfTheLastParentButNotForEver) {
     spare_ -= kShardBytes;
     Measure(SpaceAccount::kMeasurementsToReclaim);
     EXPECT_TRUE(account_->AwaitsSpaceOfLastSplit());
+    EXPECT_TRUE(account_->TakeDemand().replaces_states) << "compactions stay postponed";
   };
   spare_ = 100 * kShardBytes;
   split();

@@ -390,5 +390,19 @@ TEST(Junk, IsDroppedAndCountedAndChangesNothing) {
   EXPECT_EQ(a.Sent<Ack>().size(), 1u);
 }
 
+TEST_F(Facts, ManyAccusersShortenASuspicionOnlyOnceABurstOfJoinsHasSettled) {
+  const auto state_after_accusations = [this](const std::string& name) {
+    Hear(Alive(name, 1));
+    for (const char* accuser : {"p", "q", "r"}) Hear(Suspect(name, 1, accuser));
+    RunFor(absl::Seconds(4));
+    return StateOf(name);
+  };
+  for (char letter = 'b'; letter <= 'z'; ++letter) Hear(Alive(std::string(1, letter), 0));
+  EXPECT_EQ(state_after_accusations("x"), State::kSuspect);
+  RunFor(absl::Seconds(9));
+  EXPECT_EQ(StateOf("x"), State::kDead);
+  EXPECT_EQ(state_after_accusations("y"), State::kDead);
+}
+
 }  // namespace
 }  // namespace troupe::swim

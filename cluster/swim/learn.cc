@@ -7,6 +7,12 @@
 #include "cluster/swim/swim.h"
 
 namespace troupe::swim {
+namespace {
+
+constexpr Duration kMaxTimeToSettle = absl::Seconds(30);
+
+}  // namespace
+
 void Swim::Learn(Step step, const Update& heard) {
   if (refused_) return;
   if (heard.node.name == self_.name) {
@@ -129,10 +135,13 @@ void Swim::Take(Step step, const Update& heard, bool is_news) {
   Member after{.node = heard.node, .incarnation = heard.incarnation, .state = heard.state, .since = step.now};
   if (before && before->state == after.state && CompareRuns(before->node, after.node) == 0) after.since = before->since;
   std::optional<Suspicion> suspicion;
-  if (after.state == State::kSuspect) suspicion.emplace(step.now, heard.from, config_, ActiveWithSelf());
+  if (after.state == State::kSuspect) suspicion.emplace(step.now, heard.from, config_, ActiveWithSelf(), settled_at_);
 
   const bool was_active = before && IsActive(before->state);
-  if (!was_active && IsActive(after.state)) round_.Add(name, random_);
+  if (!was_active && IsActive(after.state)) {
+    round_.Add(name, random_);
+    settled_at_ = std::min(std::max(settled_at_, step.now) + config_.probe_period, step.now + kMaxTimeToSettle);
+  }
   if (was_active && !IsActive(after.state)) round_.Remove(name);
   table_.Put(after, std::move(suspicion));
   if (!is_news) return;

@@ -27,10 +27,12 @@ Duration SyncPeriod(Duration base, size_t members) {
   return members <= 32 ? base : base * static_cast<int64_t>(members) / 32;
 }
 
-Suspicion::Suspicion(Instant start, std::string accuser, const Config& config, size_t members)
+Suspicion::Suspicion(Instant start, std::string accuser, const Config& config, size_t members, Instant patient_until)
     : Suspicion(start, std::move(accuser), MinSuspicion(config.suspicion_alpha, members, config.probe_period),
                 config.suspicion_beta * MinSuspicion(config.suspicion_alpha, members, config.probe_period),
-                WantedConfirmations(config.suspicion_alpha, members)) {}
+                WantedConfirmations(config.suspicion_alpha, members)) {
+  if (patient_until > start + min_) min_ = std::min(patient_until - start, max_);
+}
 
 Suspicion::Suspicion(Instant start, std::string accuser, Duration min, Duration max, int wanted)
     : start_(start), accusers_{std::move(accuser)}, min_(min), max_(max), wanted_(wanted) {}

@@ -26,8 +26,10 @@ Duration SyncPeriod(Duration base, size_t members);
 
 class Suspicion {
  public:
-  // `members` counts those that are alive or suspect, this node included.
-  Suspicion(Instant start, std::string accuser, const Config& config, size_t members);
+  // `members` counts those that are alive or suspect, this node included. Further accusers do not bring the deadline
+  // forward to before `patient_until`.
+  Suspicion(Instant start, std::string accuser, const Config& config, size_t members,
+            Instant patient_until = Instant());
   Suspicion(Instant start, std::string accuser, Duration min, Duration max, int wanted);
 
   // Adds an accuser, and returns whether it is new and still counts.

@@ -3,6 +3,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -20,6 +21,10 @@ constexpr size_t kMaxUntrustedMessageBytes = 512;
 constexpr Duration kLastWritesTimeout = absl::Milliseconds(50);
 constexpr Duration kHelloTimeout = absl::Seconds(2);
 constexpr Duration kDialTimeout = absl::Seconds(1);
+// Dials that run together share the processors, as when many nodes start on one machine. Giving them up would only
+// repeat their work, so each gets kDialTimeout for every so many of them, up to a limit.
+constexpr ptrdiff_t kDialsPerTimeout = 2;
+constexpr ptrdiff_t kMaxDialTimeouts = 8;
 // A sender writes so many batches for others, and leaves what still comes to the loop's thread.
 constexpr int kBatchesAtOnce = 8;
 
@@ -245,7 +250,10 @@ void LaneLinks::Dial(const std::string& peer, Link& link) {
   stream->phase = Phase::kDialling;
   streams_.insert(stream);
   link.stream = stream;
-  SetTimer(stream, WithHandshakes(kDialTimeout));
+  const ptrdiff_t dials = std::ranges::count(streams_, Phase::kDialling, &Stream::phase);
+  const ptrdiff_t timeouts = std::clamp<ptrdiff_t>(dials / kDialsPerTimeout, 1, kMaxDialTimeouts);
+  stream->dial_timeout = WithHandshakes(kDialTimeout) * timeouts;
+  SetTimer(stream, stream->dial_timeout);
   const auto way = ways_.find(peer);
   Connect(stream, way == ways_.end() || !way->second.in_use ? peer : way->second.address,
           {.dialer = dialer_.get(), .tls = tls_.get(), .tls_optional = tls_mode() != TlsMode::kRequired},
@@ -282,8 +290,9 @@ void LaneLinks::OnTimer(const StreamPtr& stream, Phase phase) {
     switch (phase) {
       case Phase::kAsking:
       case Phase::kDialling:
-        return Fail(stream, absl::StrCat(stream->link, " cannot be reached: no answer within ",
-                                         absl::FormatDuration(WithHandshakes(kDialTimeout))));
+        return Fail(stream,
+                    absl::StrCat(stream->link, " cannot be reached: no answer within ",
+                                 absl::FormatDuration(std::max(stream->dial_timeout, WithHandshakes(kDialTimeout)))));
       case Phase::kGreeting:
         return Junk(stream, "no hello in time");
       case Phase::kHeld:

@@ -116,6 +116,7 @@ class LaneLinks {
     LaneHello hello;                  // the peer's
     std::shared_ptr<Stream> doubted;  // the stream for which this one asks
     std::shared_ptr<LaneDial> dial;
+    Duration dial_timeout;
     // Null until a dial is answered. Whoever has set `writing` writes.
     std::shared_ptr<LaneConnection> connection;
     bool writing = false;

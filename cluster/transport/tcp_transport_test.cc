@@ -228,6 +228,14 @@ TEST(TcpTransportTest, APeerThatDoesNotAnswerIsGivenUpAfterASecond) {
   EXPECT_EQ(a.losses().size(), 1u);
 }
 
+TEST(TcpTransportTest, ADialBesideManyOthersGetsMoreTime) {
+  TestNode a;
+  SilentPort frozen[4];
+  for (SilentPort& each : frozen) ASSERT_TRUE(a.transport().Send(each.address(), Lane::kActors, "hello?").ok());
+  ASSERT_TRUE(a.AwaitLosses(4));
+  EXPECT_EQ(a.losses()[3].loss.reason.message(), frozen[3].address() + " cannot be reached: no answer within 2s");
+}
+
 TEST(TcpTransportTest, APeerThatGoesIsReportedWithWhatWasSentToIt) {
   TestNode a;
   auto b = std::make_unique<TestNode>();

@@ -258,6 +258,14 @@ TEST_F(SpaceAccountTest, WritesBeyondAClaimCountUntilALateFileSystemShowsThem) {
   EXPECT_EQ(unsized->Admit(600), Admission::kNoSpace);
 }
 
+TEST_F(SpaceAccountTest, ATransferThatItsShardNeedsDoesNotWaitForALateFileSystem) {
+  const auto needed = account_->Reserve({.shard = 1}, SpaceLimit::kUsableReserve);
+  EXPECT_EQ(needed->Admit(600), Admission::kGranted);
+  spare_ -= 600;
+  Measure(2);
+  EXPECT_EQ(needed->Admit(300), Admission::kGranted);
+}
+
 TEST_F(SpaceAccountTest, ATransferThatRanOutOfSpaceClaimsWhatItHasLearnedUntilASizeIsReported) {
   EXPECT_EQ(Transfer(1, 0)->Admit(1200), Admission::kNoSpace);
   Measure(SpaceAccount::kMeasurementsOfLearnedNeed + 1);

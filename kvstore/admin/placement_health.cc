@@ -37,11 +37,6 @@ size_t ReachableReplicas(size_t factor, size_t nodes) {
   return nodes == 0 ? 1 : std::min(factor, nodes % 2 == 1 ? nodes : nodes - 1);
 }
 
-bool FetchesSnapshot(const NodeConditions& conditions, uint32_t node, ShardId shard) {
-  const auto space = conditions.space.find(node);
-  return space != conditions.space.end() && space->second->HasTransferOf(shard);
-}
-
 VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const std::optional<ShardState>& state,
                         size_t wanted) {
   const NodeConditions& conditions = snapshot.conditions;
@@ -62,8 +57,7 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
   const bool dividing = snapshot.dividing.contains(shard) && map_group != nullptr && conditions.HasQuorum(*map_group);
   for (const CopyState& replica : state->copies) {
     if (!replica.voter) continue;
-    const bool may_yet_divide =
-        dividing && replica.split == split::CopyStatus::kCopied && !FetchesSnapshot(conditions, replica.node, shard);
+    const bool may_yet_divide = dividing && replica.split == split::CopyStatus::kCopied && !replica.needs_snapshot;
     const bool counts_as_ready = replica.ready || (replica.in_sync && has_grown) || may_yet_divide;
     ++counts.voters;
     // A leader calls a replica ready for a while after its node has stopped. Only the nodes of a map have a liveness.

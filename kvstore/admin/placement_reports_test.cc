@@ -289,7 +289,7 @@ TEST_F(SplitReportTest, AChildThatFetchesASnapshotIsNotInSync) {
   Divide();
   snapshot_.shards[7]->copies[2].ready = false;
   EXPECT_EQ(AssessReplication(snapshot_).nodes_may_fail, 1U);
-  snapshot_.conditions.space[3] = std::make_shared<NodeSpace>(NodeSpace{.running = {{.shard = 7}}});
+  snapshot_.shards[7]->copies[2].needs_snapshot = true;
   EXPECT_EQ(AssessReplication(snapshot_).nodes_may_fail, 0U);
 }
 

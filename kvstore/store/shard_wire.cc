@@ -41,6 +41,7 @@ struct WireFormat<ShardState> {
       to.set_node(copy.node);
       to.set_voter(copy.voter);
       to.set_in_sync(copy.in_sync);
+      to.set_needs_snapshot(copy.needs_snapshot);
       to.set_ready(copy.ready);
       to.set_entries_behind(copy.entries_behind);
       to.set_split(static_cast<uint32_t>(copy.split));
@@ -64,6 +65,7 @@ struct WireFormat<ShardState> {
       state.copies.push_back({.node = copy.node(),
                               .voter = copy.voter(),
                               .in_sync = copy.in_sync(),
+                              .needs_snapshot = copy.needs_snapshot(),
                               .ready = copy.ready(),
                               .entries_behind = copy.entries_behind(),
                               .split = split::ToCopyStatus(copy.split())});

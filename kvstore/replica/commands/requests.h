@@ -331,7 +331,8 @@ struct ListenerCall {
 struct CopyState {
   uint32_t node = 0;  // the number of the copy's node
   bool voter = false;
-  bool in_sync = false;  // FollowerSync::kInSync
+  bool in_sync = false;         // FollowerSync::kInSync
+  bool needs_snapshot = false;  // FollowerSync::kNeedsSnapshot
   // Whether the replica could take over at once: it is in sync, and no membership change is pending.
   bool ready = false;
   uint64_t entries_behind = 0;

@@ -164,10 +164,12 @@ std::vector<CopyState> PeerTracker::Report(const raft::Raft& raft, Instant now) 
   std::vector<CopyState> replicas = {
       {.node = NodeOf(raft.options().id), .voter = true, .in_sync = true, .ready = stable}};
   for (const auto& [peer, progress] : raft.progress()) {
-    const bool in_sync = IsInSync(raft, peer, now);
+    const FollowerSync sync = SyncOf(raft, peer, now);
+    const bool in_sync = sync == FollowerSync::kInSync;
     replicas.push_back({.node = NodeOf(peer),
                         .voter = raft.configuration().IsVoter(peer),
                         .in_sync = in_sync,
+                        .needs_snapshot = sync == FollowerSync::kNeedsSnapshot,
                         .ready = stable && in_sync,
                         .entries_behind = raft.log().last_index() - progress.match});
   }

@@ -22,7 +22,7 @@ constexpr Duration kLastWritesTimeout = absl::Milliseconds(50);
 constexpr Duration kHelloTimeout = absl::Seconds(2);
 constexpr Duration kDialTimeout = absl::Seconds(1);
 // Dials that run together share the processors, as when many nodes start on one machine. Giving them up would only
-// repeat their work, so each gets kDialTimeout for every so many of them, up to a limit.
+// repeat their work, so a dial gets one kDialTimeout for every kDialsPerTimeout dials under way.
 constexpr ptrdiff_t kDialsPerTimeout = 2;
 constexpr ptrdiff_t kMaxDialTimeouts = 8;
 // A sender writes so many batches for others, and leaves what still comes to the loop's thread.
@@ -290,9 +290,8 @@ void LaneLinks::OnTimer(const StreamPtr& stream, Phase phase) {
     switch (phase) {
       case Phase::kAsking:
       case Phase::kDialling:
-        return Fail(stream,
-                    absl::StrCat(stream->link, " cannot be reached: no answer within ",
-                                 absl::FormatDuration(std::max(stream->dial_timeout, WithHandshakes(kDialTimeout)))));
+        return Fail(stream, absl::StrCat(stream->link, " cannot be reached: no answer within ",
+                                         absl::FormatDuration(stream->dial_timeout)));
       case Phase::kGreeting:
         return Junk(stream, "no hello in time");
       case Phase::kHeld:

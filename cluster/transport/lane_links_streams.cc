@@ -144,7 +144,8 @@ void LaneLinks::Ask(const StreamPtr& stream) {
   asking->phase = Phase::kAsking;
   asking->doubted = stream;
   streams_.insert(asking);
-  SetTimer(asking, WithHandshakes(kCrossing));
+  asking->dial_timeout = WithHandshakes(kCrossing);
+  SetTimer(asking, asking->dial_timeout);
   // The peer is known to speak the protocol that it came with. With TLS the TCP framing is cheaper to set up.
   LaneDial::Options options;
   if (stream->connection->peer().tls) {

@@ -9,6 +9,7 @@
 namespace troupe::swim {
 namespace {
 
+// How far ahead a burst of joins can move `settled_at_`.
 constexpr Duration kMaxTimeToSettle = absl::Seconds(30);
 
 }  // namespace

@@ -26,8 +26,8 @@ Duration SyncPeriod(Duration base, size_t members);
 
 class Suspicion {
  public:
-  // `members` counts those that are alive or suspect, this node included. Further accusers do not bring the deadline
-  // forward to before `patient_until`.
+  // `members` counts those that are alive or suspect, this node included. The shortest timeout is raised to last
+  // until `patient_until`, but not above the longest.
   Suspicion(Instant start, std::string accuser, const Config& config, size_t members,
             Instant patient_until = Instant());
   Suspicion(Instant start, std::string accuser, Duration min, Duration max, int wanted);

@@ -163,8 +163,8 @@ class Swim {
   bool admitted_ = false;  // whether the admission was told as an event
   uint32_t required_version_ = 0;
   int health_ = 0;
-  // Each new member puts this off by a period. Nodes that start together are slow while they all connect to each other,
-  // so many accusers prove little until then.
+  // Until this time, confirmations do not shorten a suspicion, because nodes that start together are slow while they
+  // connect to each other. Each new member moves it a period later.
   Instant settled_at_;
   Random random_;
   Counters counters_;

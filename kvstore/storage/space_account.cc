@@ -295,7 +295,7 @@ Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
   // The work may then go on with space that no other work has reserved. Nothing but the measurements vouches for that
   // space, so those writes count until even a late file system shows them.
   const uint64_t of_others = has_outgrown_claim ? ReservedBytes() - unwritten : 0;
-  // Work that may use the reserve does not wait for that, because its shard commits nothing meanwhile.
+  // Work that may use the reserve does not wait for a late file system, because its shard commits nothing meanwhile.
   const uint64_t late = work.limit == SpaceLimit::kSpareSpace ? std::reduce(unclaimed_.begin(), unclaimed_.end()) : 0;
   const uint64_t unshown = std::max(recent_.bytes(), late);
   const int64_t left = BytesUntil(work.limit);

@@ -36,6 +36,8 @@ inline constexpr uint32_t kBackupFormat8Version = 16;
 inline constexpr uint32_t kStandbyVersion = 16;
 // Two application nodes exchange no heartbeats. A node of the previous release would take that for a broken link.
 inline constexpr uint32_t kFewerHeartbeatsVersion = 16;
+// Owners keep the runs of workflows, and requests can be withdrawn.
+inline constexpr uint32_t kWorkflowVersion = 16;
 // A node serves only at the version of the previous release, or a later one. It first raises an older cluster to that
 // version (kvstore/placement/version_raise.h).
 inline constexpr uint32_t kOldestServingVersion = 15;

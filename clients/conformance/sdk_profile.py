@@ -12,7 +12,7 @@ import node
 
 FEATURES = {"watch", "txn", "get_many", "scan", "locks", "hosting", "client_certificates", "environment",
             "credential_files", "consume", "batches", "retention", "jobs", "routing", "unary_fallback", "workflows",
-            "await_check", "throttle", "feed"}
+            "await_check", "branches", "throttle", "feed"}
 PYTHON_SDK = os.path.join(node.RUNFILES, "clients/python")
 
 
@@ -84,5 +84,5 @@ def slow(scenario: Callable[..., None]) -> Callable[..., None]:
 DIRECTORY = os.environ.get("SDK_DIRECTORY")
 DRIVER = os.environ.get("SDK_DRIVER", "driver")
 RUNS_SLOW = bool(DIRECTORY or os.environ.get("SLOW_SCENARIOS"))
-PYTHON = Profile([sys.executable, "-B", f"{PYTHON_SDK}/conformance_driver.py"])
+PYTHON = Profile([sys.executable, "-B", f"{PYTHON_SDK}/conformance_driver.py"], lacks=["branches"])
 SDK = installed(DRIVER) if DIRECTORY else PYTHON

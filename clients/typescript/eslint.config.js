@@ -16,9 +16,16 @@ export default defineConfig(
     },
   },
   {
-    // Only the gRPC transport, its routing and the test kit may depend on Node.
+    // Only the gRPC transport, its routing, the event loop of Node and the test kit may depend on Node.
     files: ["src/**"],
-    ignores: ["src/grpc.ts", "src/grpc-*.ts", "src/credentials.ts", "src/routing/**", "src/testing/**"],
+    ignores: [
+      "src/grpc.ts",
+      "src/grpc-*.ts",
+      "src/node-*.ts",
+      "src/credentials.ts",
+      "src/routing/**",
+      "src/testing/**",
+    ],
     rules: {
       "no-restricted-globals": ["error", "Buffer", "process", "global", "require", "setImmediate"],
       "no-restricted-imports": ["error", { patterns: [{ regex: "^(?!\\./|@bufbuild/protobuf)" }] }],

@@ -2,7 +2,7 @@
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
 import * as troupe from "@troupe/client";
 
-import { abruptly, counterType, describe, type Surroundings, wait } from "./counter.js";
+import { abruptly, counterType, describe, failureOf, type Surroundings, wait } from "./counter.js";
 import { flowTypes } from "./scripted-flow.js";
 import { type ReceivedValues, summaryOf, VALUES } from "./values.js";
 
@@ -95,6 +95,9 @@ export interface Command {
   input?: unknown;
   version?: number;
   keep_ms?: number;
+  withdraw?: boolean;
+  from_entry?: number;
+  status?: troupe.RunPhase;
 }
 
 type Handler = (command: Command, options: { timeoutMs: number }) => unknown;
@@ -334,17 +337,24 @@ const handlers: Record<string, Handler> = {
     serve(c, await client.host([counterType(c, surroundingsOf(c))], { ...options, concurrency: c.concurrency }));
   },
 
-  flow_host: async (c, options) => serve(c, await client.host(flowTypes(c, surroundingsOf(c)), options)),
+  async flow_host(c, options) {
+    serve(c, await client.host(flowTypes(c, surroundingsOf(c)), { ...options, concurrency: c.concurrency }));
+  },
   flow_start: (c, options) => runOf(c).start(c.input, options),
-  flow_signal: (c, options) => runOf(c).signal(c.name, c.value, options),
-  flow_cancel: (c, options) => runOf(c).cancel(options),
+  flow_signal: async (c, options) => ({ accepted: await runOf(c).signal(c.name, c.value, options) }),
+  flow_cancel: async (c, options) => ({ accepted: await runOf(c).cancel({ ...options, withdraw: c.withdraw }) }),
+  flow_retry: (c, options) => runOf(c).retry({ ...options, fromEntry: c.from_entry }),
   flow_result: async (c, options) => ({ result: await runOf(c).result(options) }),
   async flow_status(c, options) {
     const { status, input = null, result = null, error, log, waitingFor, ...rest } = await runOf(c).status(options);
     const brief = ({ kind, name }: troupe.RunEntry) => ({ kind, name });
-    const failure = error && { code: error.code, message: error.message };
-    const values_withheld = rest.valuesWithheld ?? false;
-    return { status, input, result, values_withheld, failure, log: log.map(brief), waiting: waitingFor.map(brief) };
+    const { progress = null, valuesWithheld: values_withheld = false } = rest;
+    const entries = { log: log.map(brief), waiting: waitingFor.map(brief) };
+    return { status, input, result, progress, values_withheld, failure: error && failureOf(error), ...entries };
+  },
+  async flow_list(c, options) {
+    const runs = await collect(client.listRuns(c.type, { ...options, status: c.status }));
+    return { runs: runs.map(({ id, status, error }) => ({ run: id, status, failure: error && failureOf(error) })) };
   },
 
   async publish(c, options) {

@@ -62,6 +62,11 @@ export function describe(error: unknown): object {
   return { code, reason, message, unknown: error instanceof troupe.UnknownOutcomeError };
 }
 
+/** For the error of a step or a run. */
+export function failureOf({ code, message, type = "", mayHaveRun = false }: troupe.TroupeError): object {
+  return { code, message, type, may_have_run: mayHaveRun };
+}
+
 /** Resolves early if the signal is aborted. */
 export function wait(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
@@ -216,6 +221,9 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
       },
       tick(context: Durable, n: number) {
         context.state.count += n;
+      },
+      launch(context: Durable, { type, run, input }: { type: string; run: string; input?: unknown }) {
+        context.startWorkflow(type, run, input);
       },
       clear: (context: Durable) => context.deleteState(),
       request(context: Durable, order: Target & { context?: unknown; times?: number; timeout_ms?: number }) {

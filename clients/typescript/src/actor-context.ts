@@ -3,6 +3,7 @@ import type { TroupeError } from "./errors.js";
 import type { HandlerContext } from "./handler-context.js";
 import type { ActorApi, ActorName, ArgumentOf, DurableApi, KnownName, MethodOf, OwnMethod } from "./typed-calls.js";
 import type { PublicMethodOf, ReceivedOrNull, ReplyOf, UntypedName, WithArgument } from "./typed-calls.js";
+import type { Workflow } from "./workflow.js";
 
 /** What `onActivate` and `onPassivate` get. */
 export interface HookContext<State> extends HandlerContext {
@@ -119,6 +120,15 @@ export interface DurableContext<State, Names extends string = string> extends Ac
     argument: unknown,
     options: RequestOptions<ReplyTo<Given, Names, never, Context>, Context>,
   ): void;
+
+  /** Starts a run when the turn commits. If the ID has a run with another input, the start becomes its dead letter. */
+  startWorkflow<Input, Result>(
+    workflow: Workflow<Input, Result>,
+    id: string,
+    ...input: WithArgument<NoInfer<Input>>
+  ): void;
+  /** The workflow is given by its name, so the input is not checked. */
+  startWorkflow(workflow: string, id: string, input?: unknown): void;
 
   /** Replaces the reminder of the same name. Setting a cron reminder exactly as it is changes nothing. */
   remind<Argument>(

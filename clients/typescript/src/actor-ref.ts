@@ -18,8 +18,10 @@ export interface ActorCallOptions extends CallOptions {
 export const READ_ONLY = Symbol("read only");
 
 /** An ActorRef whose methods, arguments and replies are those of an actor type. */
-export interface TypedActorRef<Api extends ActorApi>
-  extends Pick<ActorRef, "delete" | "deadLetters" | "replayDeadLetters"> {
+export interface TypedActorRef<Api extends ActorApi> extends Pick<
+  ActorRef,
+  "delete" | "deadLetters" | "replayDeadLetters"
+> {
   readonly name: string;
   /** Calls a method, and waits for its reply. */
   ask<Name extends PublicMethodOf<Api>>(
@@ -52,7 +54,8 @@ export class ActorRef {
     const chain = this.caller.currentChain;
     chain.asks++;
     try {
-      const { payload } = await this.call(ActorService.method.ask, method, argument, options, chain.actors);
+      const message = { actor: this.name, method, argument, callers: chain.actors };
+      const { payload } = await callActor(this.caller, ActorService.method.ask, message, options);
       return (payload.case === "json" ? fromJson(payload.value) : undefined) as Reply;
     } finally {
       chain.asks--;
@@ -61,7 +64,7 @@ export class ActorRef {
 
   /** Waits until the message is in the actor's mailbox. */
   async tell(method: string, argument?: unknown, options: ActorCallOptions = {}): Promise<void> {
-    await this.call(ActorService.method.tell, method, argument, options);
+    await callActor(this.caller, ActorService.method.tell, { actor: this.name, method, argument }, options);
   }
 
   /** Needs no turn and no worker, so it also answers during a long turn. The state's type is not checked. */
@@ -90,28 +93,24 @@ export class ActorRef {
   async replayDeadLetters(options: CallOptions = {}): Promise<number> {
     return (await replayDeadLetters(this.caller, { actor: this.name }, options)).count;
   }
+}
 
-  private call<O extends DescMessage>(
-    rpc: Method<typeof CallSchema, O>,
-    message: string,
-    argument: unknown,
-    options: ActorCallOptions & { [READ_ONLY]?: boolean },
-    callers?: string[],
-  ) {
-    const payload = argument === undefined ? undefined : { case: "json" as const, value: toJson(argument, "argument") };
-    const { idempotencyKey, [READ_ONLY]: readOnly } = options;
-    const call = { actor: this.name, message, payload, idempotencyKey, callers, readOnly };
-    if (!this.name.includes(":")) return this.caller.call<typeof CallSchema, O>(rpc, call, options, { kind: "once" });
-    // A key outlasts a request ID, so the call can be repeated after a node has ended it at a minute.
-    if (call.idempotencyKey) {
-      return this.caller.call<typeof CallSchema, O>(rpc, call, options, { kind: "write", holdMs: Infinity });
-    }
-    // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.
-    return this.caller.write<typeof CallSchema, O>(
-      rpc,
-      (requestId, retry) => ({ ...call, requestId, retry }),
-      options,
-      { kind: "virtual", holdMs: Infinity },
-    );
-  }
+/** Makes an ask or a tell. */
+export function callActor<O extends DescMessage>(
+  caller: Caller,
+  rpc: Method<typeof CallSchema, O>,
+  { actor, method, argument, callers }: { actor: string; method: string; argument: unknown; callers?: string[] },
+  options: ActorCallOptions & { [READ_ONLY]?: boolean },
+) {
+  const payload = argument === undefined ? undefined : { case: "json" as const, value: toJson(argument, "argument") };
+  const { idempotencyKey, [READ_ONLY]: readOnly } = options;
+  const call = { actor, message: method, payload, idempotencyKey, callers, readOnly };
+  if (!actor.includes(":")) return caller.call<typeof CallSchema, O>(rpc, call, options, { kind: "once" });
+  // A key outlasts a request ID, so the call can be repeated after a node has ended it at a minute.
+  if (idempotencyKey) return caller.call<typeof CallSchema, O>(rpc, call, options, { kind: "write", holdMs: Infinity });
+  // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.
+  return caller.write<typeof CallSchema, O>(rpc, (requestId, retry) => ({ ...call, requestId, retry }), options, {
+    kind: "virtual",
+    holdMs: Infinity,
+  });
 }

@@ -1,5 +1,6 @@
 import type { ActorContext, DurableContext, HookContext } from "./actor-context.js";
 import type { TypedActorType } from "./typed-calls.js";
+import type { Flow } from "./workflow.js";
 
 /** Annotate the argument with the type that callers send. It is parsed JSON, which only `decoders` check. */
 export type ActorMethod<Context> = (context: Context, argument: never) => unknown;
@@ -65,7 +66,13 @@ export interface DurableDefinition<
 }
 
 /** What Client.host takes. */
-export type ActorType = DurableDefinition<unknown, string> & { durable: boolean };
+export type ActorType = DurableDefinition<unknown, string> & {
+  durable: boolean;
+  /** Only for a workflow, which has no methods. */
+  workflow?: { run: (flow: Flow, input: unknown) => Promise<unknown>; keepMs: number };
+  /** Only for a group of steps. */
+  steps?: { compensations: readonly string[] };
+};
 
 type MethodsOf<Name extends string, Context> = Record<Name, ActorMethod<Context>>;
 

@@ -31,6 +31,6 @@ export { actorName, ownMethod } from "./typed-calls.js";
 export { type Bytes, text } from "./values.js";
 export type { Watch, WatchEvent, WatchOptions } from "./watch.js";
 export type { Task, TaskHandler, TaskResult, WorkerPool, WorkOptions } from "./worker-pool.js";
-export type { RunEntry, RunStatus, WorkflowRun } from "./workflow-run.js";
-export type { Flow, StepContext, Steps, StepsDefinition, Workflow, WorkflowDefinition } from "./workflow.js";
+export type { ListRunsOptions, RunEntry, RunPhase, RunStatus, RunSummary, WorkflowRun } from "./workflow-run.js";
+export type { Flow, Handle, StepContext, Steps, StepsDefinition, Workflow, WorkflowDefinition } from "./workflow.js";
 export { steps, workflow } from "./workflow.js";

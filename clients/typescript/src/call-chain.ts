@@ -15,6 +15,9 @@ interface Storage {
 
 let storage: Storage | undefined;
 
+// No actor waits for a workflow's function. A second storage for this mark would slow down every promise.
+const WORKFLOW_CHAIN: CallChain = { actors: [], asks: 0 };
+
 /** Browsers have no such storage. There, only a handler's `context.client` knows the chain. */
 export function keepChainsIn(asyncLocal: Storage): void {
   storage ??= asyncLocal;
@@ -24,6 +27,11 @@ export function keepChainsIn(asyncLocal: Storage): void {
 export function withChain<T>(chain: CallChain | undefined, action: () => T): T {
   return storage && storage.getStore() !== chain ? storage.run(chain, action) : action();
 }
+
+/** Marks `action`, and all that it starts, as the code of a workflow's function. */
+export const inWorkflow = <T>(action: () => T): T => withChain(WORKFLOW_CHAIN, action);
+
+export const isInWorkflow = () => storage?.getStore() === WORKFLOW_CHAIN;
 
 export function currentChain(bound: CallChain | undefined): CallChain {
   const current = storage?.getStore();

@@ -21,7 +21,7 @@ import type { NameOf, TypedActorType } from "./typed-calls.js";
 import { type Bytes, checkText, randomId } from "./values.js";
 import { pages } from "./wire.js";
 import { WorkerPool } from "./worker-pool.js";
-import { WorkflowRun } from "./workflow-run.js";
+import { listRuns, type ListRunsOptions, type RunSummary, WorkflowRun } from "./workflow-run.js";
 import type { Workflow } from "./workflow.js";
 
 export interface ClientOptions {
@@ -160,6 +160,11 @@ export class Client {
   workflow(workflow: ActorType | string, id: string): WorkflowRun {
     checkText("a run's ID", id);
     return new WorkflowRun(this.caller, `${nameOfType(workflow)}:${id}`);
+  }
+
+  /** Yields the runs of a workflow, unsorted. The timeout applies to each page. */
+  async *listRuns(workflow: ActorType | string, options: ListRunsOptions = {}): AsyncGenerator<RunSummary, void> {
+    yield* listRuns(this.caller, nameOfType(workflow), options);
   }
 
   /** A handle for the durable topic of this name. It makes no call. */

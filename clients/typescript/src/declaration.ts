@@ -39,6 +39,7 @@ export function declare(type: ActorType): MessageInitShape<typeof HostRequest_Ty
     turnTimeoutMs: inRange(`${name}: turnTimeoutMs`, type.turnTimeoutMs, 1, HOUR_MS),
     retry: retry && declareRetry(`${name}: retry`, retry),
     inboxCapacity: inRange(`${name}: inboxCapacity`, inboxCapacity, 1, MAX_INBOX_CAPACITY),
+    workflowKeepMs: type.workflow && BigInt(type.workflow.keepMs),
     methods: Object.keys(methods).map((method) => ({
       name: method,
       readOnly: readOnly.includes(method),

@@ -66,15 +66,19 @@ export interface Retention {
 }
 
 export interface FeedOptions extends CallOptions {
-  /** A durable actor type, or its name. A message goes to TYPE:SUBJECT, or to TYPE:_ if its subject is no valid ID. */
+  /**
+   * A durable actor type or a workflow, or its name. A message goes to TYPE:SUBJECT, or to TYPE:_ if its subject is no
+   * valid ID. A workflow starts one run for each subject, with the message's data as its JSON input.
+   */
   to: ActorType | string;
-  /** It gets the message's data as its JSON argument. */
-  method: string;
+  /** It gets the message's data as its JSON argument. Leave it out for a workflow. */
+  method?: string;
 }
 
 /** Where the cluster delivers the messages of a consumer. */
 export interface Feed {
   to: string;
+  /** Empty for a workflow. */
   method: string;
   /** Why it delivers nothing at the moment, although messages wait; empty if it does. */
   paused: string;

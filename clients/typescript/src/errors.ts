@@ -1,4 +1,5 @@
 import type { CallError_Reason } from "./gen/troupe/actor/v1/actor_pb.js";
+import type { Run_Error } from "./gen/troupe/actor/v1/virtual_pb.js";
 import { membersOf, messageOf, textOf } from "./thrown.js";
 
 export { messageOf };
@@ -24,6 +25,8 @@ const CODES = [
 ] as const;
 
 const MAX_HANDLER_ERROR_LENGTH = 1024;
+// The limit is 128 bytes.
+const ERROR_TYPE = /^([!-~]{1,128}|\P{Surrogate}{1,32})$/u;
 const MAX_RETRY_DELAY_MS = 3_600_000;
 
 /** The name of a gRPC status code. */
@@ -35,6 +38,10 @@ export type Reason = Exclude<keyof typeof CallError_Reason, "REQUEST_ID_IN_USE">
 /** The base of the SDK's errors. A handler throws one to choose the code that its caller sees. */
 export class TroupeError extends Error {
   override name = "TroupeError";
+  /** For the error of a step or a run: the name of the class that was thrown there, such as "CardDeclined". */
+  declare readonly type?: string;
+  /** For the error of a step: false only if no attempt of it has begun, so that there is nothing to undo. */
+  declare readonly mayHaveRun?: boolean;
 
   constructor(
     readonly code: Code,
@@ -112,7 +119,10 @@ export class ThrottledError extends RetryLaterError {
 export class WorkflowCancelledError extends TroupeError {
   override name = "WorkflowCancelledError";
 
-  constructor(message: string) {
+  constructor(
+    message: string,
+    override readonly mayHaveRun = false,
+  ) {
     super("CANCELLED", message);
   }
 }
@@ -164,6 +174,11 @@ export function codeNamed(name: unknown): Code {
   return CODES.find((code) => code === name) ?? "UNKNOWN";
 }
 
+/** Decodes the error of a step or a run. */
+export function runErrorOf({ code, message, type, mayHaveRun }: Run_Error): TroupeError {
+  return Object.assign(new TroupeError(codeOf(code), message), { type, mayHaveRun });
+}
+
 export function hasCode(error: unknown, ...codes: Code[]): boolean {
   return error instanceof TroupeError && !(error instanceof UnknownOutcomeError) && codes.includes(error.code);
 }
@@ -205,6 +220,18 @@ export function onlyRetriesLater(thrown: unknown): boolean {
     return members.length > 0 && members.every((each) => each instanceof RetryLaterError);
   } catch {
     return false;
+  }
+}
+
+/** The name of the class of what a step or a workflow threw, or empty. An error that it has passed on keeps its type. */
+export function errorTypeOf(thrown: unknown): string {
+  try {
+    const error = decidingError(thrown) ?? thrown;
+    if (!(error instanceof Error)) return "";
+    const type = (error instanceof TroupeError && error.type) || error.constructor.name;
+    return ERROR_TYPE.test(type) ? type : "";
+  } catch {
+    return "";
   }
 }
 

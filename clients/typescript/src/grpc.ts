@@ -1,4 +1,4 @@
-// Connects from Node. Only this file, grpc-*.ts, routing/, credentials.ts and the test kit may use Node's APIs.
+// Connects from Node. Only this file, grpc-*.ts, node-*.ts, routing/, credentials.ts and the test kit may use Node's APIs.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { hostname } from "node:os";
 import { basename } from "node:path";
@@ -10,7 +10,9 @@ import { ClusterBinding } from "./cluster-binding.js";
 import { type CredentialOptions, Credentials, withCaVariable, withEnvironment } from "./credentials.js";
 import { type EndpointOptions, listEndpoints } from "./endpoints.js";
 import { invalid } from "./errors.js";
+import { useEventLoop } from "./event-loop.js";
 import { GrpcTransport } from "./grpc-transport.js";
+import { nodeEventLoop } from "./node-event-loop.js";
 import { RouteTable } from "./routing/route-table.js";
 import { Router } from "./routing/router.js";
 import type { Transport } from "./transport.js";
@@ -41,6 +43,7 @@ export function connect(options: ConnectOptions = {}): Client {
 
 export function clientOver(transports: readonly Transport[], options: ClientOptions, router?: KeyRouter): Client {
   keepChainsIn(new AsyncLocalStorage());
+  useEventLoop(nodeEventLoop);
   return newClient(transports, options, processName(), router);
 }
 

@@ -10,9 +10,11 @@ import {
   HostService,
   type Invocation,
 } from "./gen/troupe/actor/v1/host_pb.js";
-import { type Instance, type Result, Run } from "./invocation.js";
+import { Instance } from "./instance.js";
+import { Run } from "./invocation.js";
 import type { Link } from "./link.js";
 import { PassivationHooks } from "./passivation-hooks.js";
+import { type Result, ResultBatch } from "./result-batch.js";
 import type { Service } from "./resuming-stream.js";
 import { after, onAbort } from "./time.js";
 import type { Host } from "./turn.js";
@@ -26,15 +28,21 @@ export interface HostOptions extends CallOptions {
   concurrency?: number;
 }
 
-interface Hosted extends Instance {
-  readonly type: ActorType;
-  readonly actor: string;
+class Hosted extends Instance {
   run?: Run;
+
+  constructor(
+    readonly type: ActorType,
+    readonly actor: string,
+  ) {
+    super();
+  }
 }
 
 /** One stream to a node. Instances end with it. */
 interface Session {
   link: Link<typeof HostRequestSchema, typeof HostResponseSchema>;
+  results: ResultBatch;
   instances: Map<bigint, Hosted>;
   /** Its invocations that run or wait. */
   unfinished: Set<Run>;
@@ -98,13 +106,13 @@ class Dispatcher {
     // Some may have ended while the stream was being opened.
     const runs = this.runsByMessage();
     const known = { leftover, leftoverMessages: new Map(leftoverMessages.map((id) => [id, runs.get(id)])) };
-    this.sessions.set(link, { link, instances, unfinished: new Set(), ...known, draining: false });
+    const results = new ResultBatch((request) => link.sendEncoded(request));
+    this.sessions.set(link, { link, results, instances, unfinished: new Set(), ...known, draining: false });
     onAbort(link.signal, () => {
       this.sessions.delete(link);
-      const reason = new TroupeError("CANCELLED", "the actor was abandoned, because the host's stream has ended");
       for (const instance of instances.values()) {
         if (instance.run && this.waiting.delete(instance.run)) instance.run = undefined;
-        this.end(instance, reason);
+        this.end(instance, "the actor was abandoned, because the host's stream has ended");
       }
       instances.clear();
       this.reportLeftover();
@@ -118,30 +126,30 @@ class Dispatcher {
     instances.delete(number);
     const { run } = instance;
     const cause = run ? "abandoned the turn, such as after its time limit" : "passivated the actor";
-    this.end(instance, new TroupeError("CANCELLED", `the node ${cause}`));
+    this.end(instance, `the node ${cause}`);
     // This sends the result that the node waits for, without running a handler.
     if (run) this.waiting.get(run)?.();
   }
 
-  private end(instance: Hosted, reason: TroupeError): void {
-    instance.run?.abandon(reason);
-    instance.controller.abort(reason);
+  private end(instance: Hosted, cause: string): void {
+    instance.run?.abandon(new TroupeError("CANCELLED", cause));
+    instance.end(cause);
     if (!instance.run) this.hooks.start(instance.type, instance.actor, instance);
   }
 
   private invoke(session: Session, invocation: Invocation): void {
-    const { link, instances } = session;
+    const { results, instances } = session;
     const { actor } = invocation;
     const type = this.types.find(({ name }) => actor.startsWith(`${name}:`));
     if (!type) throw new TroupeError("INTERNAL", `the node sent a turn of ${actor}, which is not hosted`);
     // A node that gave up on an invocation may reuse the number, but a handler still has that object.
     if (instances.get(invocation.instance)?.run) this.passivate(session, invocation.instance);
-    const instance: Hosted = instances.get(invocation.instance) ?? { type, actor, controller: new AbortController() };
+    const instance = instances.get(invocation.instance) ?? new Hosted(type, actor);
     instances.set(invocation.instance, instance);
 
     const run = (instance.run = new Run(type, instance, invocation, this.host));
     session.unfinished.add(run);
-    const send = (result: Result) => link.send({ results: [result] });
+    const send = (result: Result) => results.add(result);
     const start = () => {
       this.waiting.delete(run);
       this.running.add(run);
@@ -149,7 +157,7 @@ class Dispatcher {
         .run(send)
         .finally(() => {
           instance.run = undefined;
-          if (instance.controller.signal.aborted) this.hooks.start(type, actor, instance);
+          if (instance.hasEnded) this.hooks.start(type, actor, instance);
           this.finish(session, run);
         })
         .then(send)

@@ -2,33 +2,17 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
 import { checkingResult, handlerFailure, IncompatibleStateError, invalid, onlyRetriesLater } from "./errors.js";
-import { publicErrorOf } from "./errors.js";
-import { TroupeError } from "./errors.js";
-import {
-  type Invocation,
-  type Invocation_Turn,
-  InvocationResult_TurnSchema,
-  type InvocationResultSchema,
-} from "./gen/troupe/actor/v1/host_pb.js";
+import { errorTypeOf, publicErrorOf, TroupeError } from "./errors.js";
+import { type Invocation, type Invocation_Turn, InvocationResult_TurnSchema } from "./gen/troupe/actor/v1/host_pb.js";
+import type { Instance } from "./instance.js";
 import { fromJson, toJson } from "./json.js";
+import type { Result } from "./result-batch.js";
 import { after } from "./time.js";
 import { type Host, Turn } from "./turn.js";
 import { encode } from "./wire.js";
+import { Replay, type WorkflowFunction } from "./workflow-replay.js";
 
 type TurnResult = MessageInitShape<typeof InvocationResult_TurnSchema>;
-export type Result = MessageInitShape<typeof InvocationResultSchema>;
-
-/** One activation of an actor. */
-export interface Instance {
-  /** Only for an actor that is not durable. */
-  state?: unknown;
-  /** Only for a durable actor that has a passivation hook: its latest state. Empty for the initial one. */
-  stateJson?: string;
-  /** Its activation has succeeded, and its passivation hook has not started. */
-  active?: boolean;
-  /** Aborted when the instance ends. */
-  readonly controller: AbortController;
-}
 
 const ENOUGH_RESULT_BYTES = 256 << 10;
 const MAX_RESULT_BYTES = 1536 << 10;
@@ -74,10 +58,11 @@ function checkMayHaveEffects(type: ActorType, method: string): void {
   throw new TroupeError("FAILED_PRECONDITION", `${method} has effects; remove it from readOnly`);
 }
 
-function sizeOf(result: TurnResult): number {
-  const size = encode(InvocationResult_TurnSchema, result).length;
-  if (size <= MAX_RESULT_BYTES) return size;
-  throw new TroupeError("OUT_OF_RANGE", `the turn's reply and effects have ${size} bytes; at most ${MAX_RESULT_BYTES}`);
+function encodeTurn(result: TurnResult): Uint8Array {
+  const encoded = encode(InvocationResult_TurnSchema, result);
+  if (encoded.length <= MAX_RESULT_BYTES) return encoded;
+  const cause = `the turn's reply and effects have ${encoded.length} bytes`;
+  throw new TroupeError("OUT_OF_RANGE", `${cause}; at most ${MAX_RESULT_BYTES}`);
 }
 
 /** One invocation: turns of one actor, which run in order. */
@@ -118,7 +103,7 @@ export class Run {
   async run(sendEarly: (result: Result) => void): Promise<Result> {
     const { type, instance, invocation } = this;
     const { id } = invocation;
-    if (this.abandoned) return { id, turns: [handlerFailure(this.abandoned)] };
+    if (this.abandoned) return { id, turns: [encodeTurn(handlerFailure(this.abandoned))] };
     this.lastStart = performance.now() + ENOUGH_MS;
     try {
       if (type.durable) this.stateJson = storedState(type, invocation);
@@ -126,8 +111,12 @@ export class Run {
       return this.stateFailure(error);
     }
 
-    const turns: TurnResult[] = [];
+    const turns: Uint8Array[] = [];
     let size = 0;
+    const add = (turn: Uint8Array) => {
+      turns.push(turn);
+      size += turn.length;
+    };
     const timeUp = () => {
       this.lastStart = 0;
       // Even without a finished turn, or after being abandoned, this tells the node which one is running.
@@ -138,10 +127,9 @@ export class Run {
       try {
         if (type.onActivate && !instance.active) await this.activate(message);
         instance.active = true;
-        const result: TurnResult = await (type.durable ? this.runDurable(message) : this.runVirtual(message));
-        size += checkingResult(() => sizeOf(result));
+        const result = await this.runTurn(message);
+        add(checkingResult(() => encodeTurn(result)));
         this.keepState(result);
-        turns.push(result);
         if (result.passivate || result.deletesActor) break;
       } catch (error) {
         if (IncompatibleStateError.is(error)) {
@@ -150,9 +138,7 @@ export class Run {
           cancelTimer?.();
           return this.stateFailure(error);
         }
-        const failure = this.failureOf(message, error);
-        size += sizeOf(failure);
-        turns.push(failure);
+        add(encodeTurn(this.failureOf(message, error)));
         if (message.messageId !== "") break;
       }
       if (size >= ENOUGH_RESULT_BYTES || performance.now() >= this.lastStart) break;
@@ -177,7 +163,8 @@ export class Run {
     if (!onlyRetriesLater(error) && !this.abandoned) {
       this.host.log(`in message ${messageId}, ${method} of ${this.invocation.actor} failed`, error);
     }
-    return { ...handlerFailure(error), publicError: publicErrorOf(error) };
+    const errorType = this.type.steps && errorTypeOf(error);
+    return { ...handlerFailure(error), publicError: publicErrorOf(error), errorType };
   }
 
   private async activate(message: Invocation_Turn): Promise<void> {
@@ -197,6 +184,22 @@ export class Run {
 
   private checkNotAbandoned(): void {
     if (this.abandoned) throw this.abandoned;
+  }
+
+  private runTurn(message: Invocation_Turn): Promise<TurnResult> {
+    const { workflow, durable } = this.type;
+    if (workflow) return this.runReplay(workflow.run);
+    return durable ? this.runDurable(message) : this.runVirtual(message);
+  }
+
+  private runReplay(workflow: WorkflowFunction): Promise<TurnResult> {
+    const { instance } = this;
+    const { actor, history } = this.invocation;
+    if (history?.beginning)
+      instance.replay = new Replay(workflow, actor, history.beginning, history.entries, this.host.log);
+    if (!history || !instance.replay)
+      throw new TroupeError("INTERNAL", `the node has not sent the history of ${actor}`);
+    return instance.replay.advance(history.outcomes);
   }
 
   /** Runs the handler, and gives the results that any actor may have. */
@@ -230,7 +233,6 @@ export class Run {
   }
 
   private newTurn(message: Invocation_Turn, state: unknown): Turn {
-    const { signal } = this.instance.controller;
-    return (this.turn = new Turn(this.type, this.invocation, message, state, signal, this.host));
+    return (this.turn = new Turn(this.type, this.invocation, message, state, this.instance, this.host));
   }
 }

@@ -188,11 +188,3 @@ export function fromJson(json: string, use: Use = "message"): unknown {
     invalid(`the text is not valid JSON: ${messageOf(error)}`);
   }
 }
-
-/** Compares values that `fromJson` has given. The order of an object's keys does not count. */
-export function isSameJson(a: unknown, b: unknown): boolean {
-  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b;
-  const members = Object.entries(a);
-  if (Array.isArray(a) !== Array.isArray(b) || members.length !== Object.keys(b).length) return false;
-  return members.every(([key, item]) => Object.hasOwn(b, key) && isSameJson(item, Reflect.get(b, key)));
-}

@@ -40,6 +40,10 @@ export class Link<I extends DescMessage, O extends DescMessage> {
     if (!this.signal.aborted) this.stream.send(encode<I>(this.method.input, request));
   }
 
+  sendEncoded(request: Uint8Array): void {
+    if (!this.signal.aborted) this.stream.send(request);
+  }
+
   end(): void {
     this.stream.end();
   }

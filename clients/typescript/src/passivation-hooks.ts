@@ -1,7 +1,7 @@
 import type { ActorType } from "./actor-type.js";
 import { withChain } from "./call-chain.js";
 import { TroupeError } from "./errors.js";
-import type { Instance } from "./invocation.js";
+import type { Instance } from "./instance.js";
 import { fromJson } from "./json.js";
 import { waitFor } from "./time.js";
 import { type Host, idOf } from "./turn.js";

@@ -13,12 +13,14 @@ import type {
   InvocationResult_ReminderSchema,
   InvocationResult_SendSchema,
 } from "./gen/troupe/actor/v1/host_pb.js";
+import type { Instance } from "./instance.js";
 import { fromJson, toJson } from "./json.js";
 import { encodeSchedule } from "./schedule.js";
 import { checkRateLimit, throttle } from "./throttle.js";
-import type { OwnMethod } from "./typed-calls.js";
-import { inRange } from "./values.js";
+import { nameOfType, type OwnMethod } from "./typed-calls.js";
+import { checkText, inRange } from "./values.js";
 import { WatchedPromise } from "./watched-promise.js";
+import { stepResultJson } from "./workflow.js";
 
 type Reminder = MessageInitShape<typeof InvocationResult_ReminderSchema>;
 type Send = MessageInitShape<typeof InvocationResult_SendSchema>;
@@ -92,7 +94,7 @@ export class Turn implements DurableContext<unknown> {
     invocation: Invocation,
     private readonly message: Invocation_Turn,
     public state: unknown,
-    readonly signal: AbortSignal,
+    private readonly instance: Instance,
     private readonly host: Host,
   ) {
     this.chain = { actors: [...message.callers, invocation.actor], asks: 0 };
@@ -106,6 +108,10 @@ export class Turn implements DurableContext<unknown> {
     this.messageId = message.messageId;
     this.missedTicks = message.missedTicks;
     this.attempt = message.attempt;
+  }
+
+  get signal(): AbortSignal {
+    return this.instance.signal;
   }
 
   get client(): Client {
@@ -139,10 +145,13 @@ export class Turn implements DurableContext<unknown> {
     if (!handler) throw new TroupeError("UNIMPLEMENTED", `this host has no method ${JSON.stringify(method)}`);
     try {
       const argument = await argumentOf(this.type, this.message);
-      this.signal.throwIfAborted();
+      this.instance.throwIfEnded();
       const reply = await withChain(this.chain, () => handler(this, argument as never));
       this.checkThrottle();
-      return resultJson(reply, "reply");
+      if (!this.type.steps) return resultJson(reply, "reply");
+      // Each call of a step has an actor of its own, which would otherwise stay in memory until it counts as idle.
+      this.passivates = true;
+      return stepResultJson(`${this.type.name}.${method}`, reply);
     } finally {
       this.returned = true;
       this.chain.actors = [];
@@ -165,6 +174,12 @@ export class Turn implements DurableContext<unknown> {
     const contextJson = resultJson(options.context, "context");
     const timeoutMs = BigInt(inRange("timeoutMs", options.timeoutMs, 1, MAX_REQUEST_TIMEOUT_MS) ?? 0);
     this.sends.push({ actor, method, json: resultJson(argument, "argument"), replyMethod, contextJson, timeoutMs });
+  }
+
+  startWorkflow(workflow: ActorType | string, id: string, input?: unknown): void {
+    if (this.isLate("startWorkflow")) return;
+    checkText("a run's ID", id);
+    this.send(`${nameOfType(workflow)}:${id}`, "start", { input: input ?? null });
   }
 
   tell(actor: string, method: string, argument?: unknown): void {

@@ -84,6 +84,17 @@ test("the node learns that the first of several turns is still running", async (
   ]);
 });
 
+test("results that are ready together travel in one message", async (t) => {
+  const { reply, sent } = await start(t);
+  await reply({
+    invocations: [1, 2].map((id) => ({ id, instance: id, actor: `a:${id}`, turns: [{ method: "add" }] })),
+  });
+  assert.deepEqual(
+    sent().flatMap(({ results }) => results?.length ?? []),
+    [2],
+  );
+});
+
 test("a queued invocation starts while all handlers wait in asks", async (t) => {
   const { invoke, held, results, finish } = await start(t, { concurrency: 1 });
   await invoke(1, ["hold"]);

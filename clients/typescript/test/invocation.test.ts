@@ -1,16 +1,18 @@
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { create, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
 
 import type { DurableContext } from "../src/actor-context.js";
 import { durableActor } from "../src/actor-type.js";
 import { Caller } from "../src/caller.js";
 import { newClient, settingsOf } from "../src/client.js";
 import { RetryLaterError, TroupeError } from "../src/errors.js";
-import { InvocationResultSchema, InvocationSchema } from "../src/gen/troupe/actor/v1/host_pb.js";
+import { HostRequestSchema, InvocationSchema } from "../src/gen/troupe/actor/v1/host_pb.js";
+import { Instance } from "../src/instance.js";
 import { Run } from "../src/invocation.js";
 import { fromJson, toJson } from "../src/json.js";
+import { encodeResults } from "../src/result-batch.js";
 import { FakeNode } from "./fake-node.js";
 
 const type = durableActor({
@@ -44,9 +46,9 @@ async function run(invocation: MessageInitShape<typeof InvocationSchema>, of = t
     log: (_: string, error: unknown) => logged.push(error),
     awaitPassivation: () => Promise.resolve(),
   };
-  const instance = { controller: new AbortController() };
-  const turns = new Run(of, instance, create(InvocationSchema, invocation), host);
-  return create(InvocationResultSchema, await turns.run(() => assert.fail("a result was sent early")));
+  const turns = new Run(of, new Instance(), create(InvocationSchema, invocation), host);
+  const result = await turns.run(() => assert.fail("a result was sent early"));
+  return fromBinary(HostRequestSchema, encodeResults([result])).results[0] ?? assert.fail();
 }
 
 /** Runs one turn of an actor that has only this method. */

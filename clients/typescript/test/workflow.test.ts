@@ -1,58 +1,14 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { test, type TestContext } from "node:test";
+import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { type ActorType, DoNotRetryError, type Flow, RetryLaterError, steps, TroupeError } from "../src/index.js";
-import { UnknownOutcomeError, workflow, WorkflowCancelledError } from "../src/index.js";
+import { DoNotRetryError, type Flow, TroupeError, UnknownOutcomeError, workflow } from "../src/index.js";
+import { WorkflowCancelledError } from "../src/index.js";
 import { startInProcess } from "../src/testing/index.js";
+import { type Body, DAY, effects, host, shop, start, typesOf } from "./workflow-fixture.js";
 
-const DAY = 86_400_000;
-
-type Body = (flow: Flow, input: unknown) => Promise<unknown>;
-
-const effects: string[] = [];
-
-const shop = steps({
-  name: "shop",
-  methods: {
-    act(_context, tag: string) {
-      effects.push(tag);
-      return tag;
-    },
-    /** Finishes once the clock has reached this time. */
-    slow(context, untilMs: number) {
-      if (context.timeMs < untilMs) throw new RetryLaterError(untilMs - context.timeMs);
-      return untilMs;
-    },
-    text: (_context, size: number) => "x".repeat(size),
-    length: (_context, text: string) => text.length,
-    list: () => [1],
-    refuse() {
-      throw new DoNotRetryError("refused", "NOT_FOUND");
-    },
-  },
-});
-
-const typesOf = (run: Body): ActorType[] => [shop, workflow({ name: "w", run })];
-
-async function host(t: TestContext, body: Body) {
-  effects.length = 0;
-  const kit = await startInProcess(typesOf(body), { startMs: 0, log: () => undefined });
-  t.after(() => kit.close());
-  const run = kit.client.workflow("w", "1");
-  const status = () => kit.settle().then(() => run.status());
-  return { kit, run, status };
-}
-
-async function start(t: TestContext, body: Body, input?: unknown) {
-  const hosted = await host(t, body);
-  await hosted.run.start(input);
-  await hosted.kit.settle();
-  return hosted;
-}
-
-test("a run with a signal and a sleep of days stores the shared format, and is deleted after 30 days", async (t) => {
+test("a run with a signal and a sleep of days keeps its history, and is deleted after 30 days", async (t) => {
   const body: Body = async (flow) => {
     await flow.call(shop, "act", "a");
     const value = await flow.signal("go", { timeoutMs: DAY });
@@ -66,25 +22,27 @@ test("a run with a signal and a sleep of days stores the shared format, and is d
   await run.signal("go", 7);
   await kit.advance(3 * DAY);
   assert.deepEqual(await result, [7, 3 * DAY, "1"]);
-  assert.deepEqual(await kit.state("w:1"), {
-    workflow: 1,
+  assert.deepEqual(await status(), {
     status: "completed",
     input: { n: 1 },
-    started_ms: 0,
-    ended_ms: 3 * DAY,
-    epoch: 0,
+    startedMs: 0,
+    endedMs: 3 * DAY,
     log: [
-      { kind: "call", name: "shop.act", done_ms: 0, result: "a" },
-      { kind: "signal", name: "go", until_ms: DAY, done_ms: 0, result: 7 },
-      { kind: "sleep", until_ms: 3 * DAY, done_ms: 3 * DAY },
+      { kind: "call", name: "shop.act", doneMs: 0, result: "a" },
+      { kind: "signal", name: "go", untilMs: DAY, doneMs: 0, result: 7 },
+      { kind: "sleep", name: "", untilMs: 3 * DAY, doneMs: 3 * DAY },
     ],
-    signals: [],
+    waitingFor: [],
     result: [7, 3 * DAY, "1"],
+    error: undefined,
+    progress: undefined,
+    lastError: "",
   });
   assert.deepEqual(effects, ["a"]);
   assert.equal(await kit.state("shop:w:1/0.0.0"), undefined);
-  assert.deepEqual(await kit.reminders("w:1"), [{ name: "expire", method: "expire", dueMs: 33 * DAY }]);
-  await kit.advance(30 * DAY);
+  await kit.advance(30 * DAY - 1);
+  await run.result();
+  await kit.advance(1);
   await assert.rejects(run.result(), { code: "NOT_FOUND" });
 });
 
@@ -113,13 +71,14 @@ test("early signals are kept in order, a wait times out, and signals of no run e
     const next = () => flow.signal("s", { timeoutMs: 40 * DAY });
     return [await next(), await next(), (await next()) === undefined];
   });
-  for (const value of [1, null]) await run.signal("s", value);
+  for (const value of [1, false]) await run.signal("s", value);
+  await assert.rejects(run.signal("s", null), { code: "INVALID_ARGUMENT" });
   await kit.client.workflow("w", "never").signal("s");
   assert.equal((await status()).status, "pending");
   await run.start();
   await kit.advance(40 * DAY);
-  assert.deepEqual(await run.result(), [1, null, true]);
-  assert.equal(await kit.state("w:never"), undefined);
+  assert.deepEqual(await run.result(), [1, false, true]);
+  await assert.rejects(kit.client.workflow("w", "never").status(), { code: "NOT_FOUND" });
 });
 
 test("a signal that came in time wins, although a worker returns only after the timeout", async (t) => {
@@ -132,10 +91,35 @@ test("a signal that came in time wins, although a worker returns only after the 
   assert.equal(await run.result(), "in time");
 });
 
+test("after an outage of the workers, the signals that came in time count, and a late one does not", async (t) => {
+  const auction: Body = async (flow) => {
+    const bids = [];
+    for (let bid; (bid = await flow.signal("bid", { timeoutMs: 1000 - flow.timeMs }));) bids.push(bid);
+    return bids;
+  };
+  const { kit, run } = await start(t, auction);
+  await kit.deploy([]);
+  for (const bid of [1, 2, 3, 4]) await kit.advance(300).then(() => run.signal("bid", bid));
+  await kit.deploy(typesOf(auction));
+  assert.deepEqual(await run.result(), [1, 2, 3]);
+});
+
+test("a restart keeps the signal of a wait that nothing has awaited", async (t) => {
+  const { kit, run } = await start(t, async (flow, input) => {
+    const stop = flow.signal("stop");
+    if (input === "again") return stop;
+    await flow.sleep(1000);
+    return flow.restart("again");
+  });
+  await run.signal("stop", "now");
+  await kit.advance(1000);
+  assert.equal(await run.result(), "now");
+});
+
 test("a restart empties the log, keeps signals, drops old outcomes, and remembers the first input", async (t) => {
   const body: Body = async (flow, input) => {
     if (input === "again") return [flow.timeMs, await flow.call(shop, "slow", 5000), await flow.signal("s")];
-    void flow.call(shop, "slow", 2000);
+    flow.call(shop, "slow", 2000).detach();
     await flow.sleep(1000);
     return flow.restart("again");
   };
@@ -225,6 +209,13 @@ test("changed code suspends a run and loses nothing, unless flow.changed guards 
   assert.equal(await fresh.result(), "new");
 });
 
+test("a run that has taken the older code at a marker takes it wherever that marker recurs", async (t) => {
+  const { kit, run } = await start(t, (flow) => flow.signal("s"));
+  await kit.deploy(typesOf(async (flow) => [flow.changed("x"), await flow.signal("s"), flow.changed("x")]));
+  await run.signal("s", 1);
+  assert.deepEqual(await run.result(), [false, 1, false]);
+});
+
 test("a cancellation ends all waits, once, and a function that lets it pass is cancelled", async (t) => {
   const { kit, run, status } = await start(t, async (flow) => {
     try {
@@ -257,25 +248,8 @@ test("a step in flight ends before the cancellation, which stops the next calls"
   assert.deepEqual(effects, ["refund"]);
 });
 
-test("the error of a step that a cancellation waits for takes its place, but an earlier error does not", async (t) => {
-  const { kit, run } = await start(t, async (flow, input) => {
-    const refused = flow.call(shop, "refuse");
-    if (input === "earlier") await refused.catch(() => undefined);
-    await flow.call(shop, "slow", 1000);
-    if (input !== "earlier") await refused.catch(() => undefined);
-    return flow.call(shop, "act", "refund");
-  });
-  const earlier = kit.client.workflow("w", "2");
-  await earlier.start("earlier");
-  await kit.settle();
-  for (const each of [run, earlier]) await each.cancel();
-  await kit.advance(1000);
-  assert.equal(await run.result(), "refund");
-  await assert.rejects(earlier.result(), { code: "CANCELLED" });
-});
-
-test("a result or signal that would overfill the state is refused, and there is space to compensate", async (t) => {
-  const { kit, run, status } = await start(t, async (flow) => {
+test("a result or signal that would overfill the history is refused, and there is space to compensate", async (t) => {
+  const { run, status } = await start(t, async (flow) => {
     try {
       for (;;) await flow.call(shop, "text", 200_000);
     } finally {
@@ -283,10 +257,10 @@ test("a result or signal that would overfill the state is refused, and there is 
     }
   });
   assert.equal((await status()).log.length, 5);
-  await run.signal("s", "x".repeat(200_000));
+  const refusal = { code: "OUT_OF_RANGE", message: /the signal "s" does not fit/ };
+  await assert.rejects(run.signal("s", "x".repeat(200_000)), refusal);
   await run.signal("s", "refund");
   await assert.rejects(run.result(), { code: "OUT_OF_RANGE", message: /result of the step "shop.text"/ });
-  assert.match((await kit.deadLetters("w:1"))[0]?.error ?? "", /the signal "s" does not fit/);
   assert.deepEqual(effects, ["refund"]);
 });
 
@@ -314,7 +288,7 @@ test("the entry after the 2,000th fails, and the function may restart", async (t
       return flow.restart(String(error));
     }
   });
-  assert.match(String(await run.result()), /the step "shop.act" would exceed the log's limit of 2000/);
+  assert.match(String(await run.result()), /the step "shop.act" would exceed the history's limit of 2000/);
 });
 
 test("a full log leaves 100 entries to compensate, and never fails a change", async (t) => {
@@ -338,10 +312,11 @@ test("steps beyond one turn's count or bytes are sent later, even if the functio
   const { kit, run } = await start(t, async (flow) => {
     const large = [0, 1, 2, 3].map(() => flow.call(shop, "length", "x".repeat(300_000)));
     const lengths = await Promise.all(large);
-    for (let i = 0; i < 450; i++) void flow.call(shop, "act", `${i}`);
+    for (let i = 0; i < 450; i++) flow.call(shop, "act", `${i}`).detach();
     return lengths;
   });
   assert.deepEqual(await run.result(), [300_000, 300_000, 300_000, 300_000]);
+  await kit.settle();
   assert.deepEqual([effects.length, new Set(effects).size], [450, 450]);
   assert.deepEqual(await kit.deadLetters("w:1"), []);
 });
@@ -355,10 +330,9 @@ test("the step of a run with a long ID has a hash in its own", async (t) => {
   assert.equal(await kit.client.workflow("w", id).result(), "a");
 });
 
-test("a malformed signal becomes a dead letter, and does not hold up the run", async (t) => {
+test("a malformed signal is refused, and does not hold up the run", async (t) => {
   const { kit, run } = await start(t, (flow) => flow.signal("s"));
-  await kit.client.actor("w:1").tell("signal", "s");
+  await assert.rejects(kit.client.actor("w:1").tell("signal", "s"), { code: "INVALID_ARGUMENT" });
   await run.signal("s", 1);
   assert.equal(await run.result(), 1);
-  assert.equal((await kit.deadLetters("w:1")).length, 1);
 });

@@ -6,6 +6,8 @@ import { type Deadline, Inbox, isOutcome, type Message, type Queued, type RetryH
 import { changeReminders, type StoredReminder } from "./memory-reminders.js";
 import type { MemoryWorker } from "./memory-worker.js";
 import { checkTurn, type Declarations, messageIdOf, methodOf, typeOf } from "./node-rules.js";
+import { RunDriver } from "./run-driver.js";
+import { runError } from "./run-machine.js";
 import type { SendLog } from "./unhandled.js";
 
 /** What an actor needs of its node. */
@@ -17,7 +19,7 @@ export interface Surroundings {
   readonly sendLog: SendLog;
   /** A worker that drains still takes what a `nested` ask needs. */
   workerOf(type: string, nested: boolean): MemoryWorker | undefined;
-  /** Called after each turn, with that turn if it has committed. */
+  /** Empties the outbox. Called after each turn, with that turn if it has committed. */
   onTurn(actor: MemoryActor, committed?: InvocationResult_Turn): void;
 }
 
@@ -66,6 +68,9 @@ export class MemoryActor {
   /** How often it has been deleted. */
   private generation = 0;
   private instance?: { worker: MemoryWorker; number: bigint; usedMs: number };
+  private runDriver?: RunDriver;
+  /** The queued message whose turn is running. */
+  private running?: Queued;
   private suspended?: { worker: MemoryWorker; failure: CallFailure };
 
   constructor(
@@ -77,6 +82,12 @@ export class MemoryActor {
     return typeOf(this.name, this.node.declarations);
   }
 
+  /** Only for a workflow's run. */
+  get run(): RunDriver | undefined {
+    if (this.type.workflowKeepMs > 0n) this.runDriver ??= new RunDriver(this, this.node);
+    return this.runDriver;
+  }
+
   /** Why no worker can run it, or empty. */
   get suspension(): string {
     const { suspended } = this;
@@ -86,7 +97,7 @@ export class MemoryActor {
   /** When the clock next makes something happen. */
   get dueMs(): number {
     const times = [...this.reminders.values(), ...this.pending.keys()].map(({ dueMs }) => dueMs);
-    times.push(this.inbox.status.retryMs, this.idleAtMs());
+    times.push(this.inbox.status.retryMs, this.idleAtMs(), this.run?.machine.dueMs ?? Infinity);
     return Math.min(...times.filter((time) => time > this.node.nowMs));
   }
 
@@ -107,14 +118,37 @@ export class MemoryActor {
   receive(message: Message): void {
     if (isOutcome(message) && message.generation !== this.generation) return;
     if (message.deadline && !message.replyMethod && !this.pending.delete(message.deadline)) return;
-    this.inbox.push(message);
+    if (this.run) this.run.receive(message);
+    else if (message.withdrawal) this.withdraw(message);
+    else this.inbox.push(message);
     this.wake();
+  }
+
+  /** Puts the outcome into the outbox, if the message is a request. */
+  reply(request: Message, answer: Answer, errorType = ""): void {
+    const { sender: actor, replyMethod: method, contextJson, deadline, generation, mayHaveRun = false } = request;
+    if (!actor || !method) return;
+    if (!request.isStep) {
+      this.outbox.push({ actor, method, json: outcomeJson(request, answer), deadline, generation });
+      return;
+    }
+    const callResult =
+      typeof answer === "string"
+        ? { json: answer }
+        : { error: { ...runError(answer.code, answer.text), type: errorType, mayHaveRun } };
+    this.outbox.push({ actor, method, json: "", contextJson, callResult });
+  }
+
+  onCommit(): void {
+    this.version++;
+    for (const notify of this.observers) notify();
   }
 
   /** Does all that is due. */
   wake(): void {
     // At once, or a message from an actor that has woken earlier could pass a reminder.
     this.fireReminders();
+    this.run?.tick();
     if (this.busy) return;
     this.busy = true;
     void this.work();
@@ -161,20 +195,36 @@ export class MemoryActor {
     const messageId = messageIdOf(this.name, `${this.node.token}-${message.id}`);
     const { failures, booking } = this.inbox.status;
     // Only a durable inbox keeps a message for later.
-    const queued = { ...message, messageId, ...(this.type.durable && { booking }) };
+    const queued = { ...message, messageId, started: false, ...(this.type.durable && { booking }) };
+    this.running = message;
     const attempt = await this.attempt(worker, queued, failures + 1);
+    this.running = undefined;
+    message.mayHaveRun ||= queued.started && !attempt?.hints?.undecodable && !attempt?.hints?.booking?.length;
     if (!attempt) return;
     const { answer, hints = {}, turn } = attempt;
     const { durable, retry } = this.type;
     const failed = durable && typeof answer !== "string";
-    if (failed && !this.inbox.onFailure(message, answer, hints, retry, this.node.nowMs)) return;
-    this.inbox.remove((each) => each === message);
-    if (message.sender && message.replyMethod) {
-      const json = outcomeJson(message, answer);
-      const { deadline, generation } = message;
-      this.outbox.push({ actor: message.sender, method: message.replyMethod, json, deadline, generation });
+    if (failed && !this.inbox.onFailure(message, answer, hints, retry, this.node.nowMs)) {
+      if (message.isWithdrawn) this.cancel(message);
+      return;
     }
+    this.inbox.remove((each) => each === message);
+    this.reply(message, answer, hints.errorType);
     this.node.onTurn(this, turn);
+    this.run?.commit();
+  }
+
+  private withdraw({ sender, contextJson }: Message): void {
+    const request = this.inbox.messages.find((each) => each.sender === sender && each.contextJson === contextJson);
+    if (!request) return;
+    if (request === this.running) request.isWithdrawn = true;
+    else this.cancel(request);
+  }
+
+  private cancel(request: Queued): void {
+    this.inbox.remove((each) => each === request);
+    this.reply(request, handlerError("CANCELLED", "the step was withdrawn"));
+    this.node.onTurn(this);
   }
 
   /** Runs a turn, and commits it. Gives undefined if the message must wait for another worker. */
@@ -183,13 +233,13 @@ export class MemoryActor {
     message: Message & Partial<Ask> & { booking?: Uint8Array },
     attempt = 1,
   ): Promise<Attempt | undefined> {
-    const { name, type, node } = this;
+    const { name, type, node, run } = this;
     const { method, sender, reminder, callers, readOnly } = message;
     let hints: RetryHints | undefined;
     try {
-      const declared = methodOf(name, type, method, Boolean(sender ?? reminder));
-      if (readOnly && type.durable && !declared.readOnly) throw this.nestedChange(callers?.at(-1));
-      if (this.instance?.worker !== worker) this.passivate();
+      const isReadOnlyMethod = !run && methodOf(name, type, method, Boolean(sender ?? reminder)).readOnly;
+      if (readOnly && type.durable && !isReadOnlyMethod) throw this.nestedChange(callers?.at(-1));
+      if (run || this.instance?.worker !== worker) this.passivate();
       const instance = (this.instance ??= { worker, number: worker.newInstance(), usedMs: 0 });
       instance.usedMs = node.nowMs;
       const { stateJson, schemaVersion, version } = this;
@@ -197,7 +247,8 @@ export class MemoryActor {
       const timeMs = BigInt(node.nowMs);
       const limitMs = type.turnTimeoutMs || DEFAULT_TURN_MS;
       const invocation = { actor: name, instance: instance.number, stateJson, schemaVersion, version, timeMs, turns };
-      const result = await worker.invoke(invocation, limitMs);
+      const history = run?.history;
+      const result = await worker.invoke({ ...invocation, history }, limitMs);
       const turn = typeof result === "string" ? undefined : result.turns[0];
       message.started ||= result === "disconnected" || turn !== undefined;
       if (!turn) this.passivate();
@@ -214,9 +265,10 @@ export class MemoryActor {
       }
       hints = turn.code === 0 ? { invalidResult: true } : turn;
       node.sendLog.add(name, turn);
-      const stored = !declared.readOnly || !message.answer;
+      const stored = !isReadOnlyMethod || !message.answer;
       checkTurn(name, turn, stored, node.declarations);
-      if (type.durable && stored) this.commit(turn, Number(timeMs));
+      if (run) run.apply(turn, history?.outcomes.length ?? 0);
+      else if (type.durable && stored) this.commit(turn, Number(timeMs));
       if (turn.passivate || turn.deletesActor) this.passivate();
       return { answer: turn.replyJson || "null", turn };
     } catch (error) {
@@ -226,7 +278,7 @@ export class MemoryActor {
     }
   }
 
-  private nestedChange(caller = "a handler"): CallFailure {
+  nestedChange(caller = "a handler"): CallFailure {
     const remedy = "use send or request, give an idempotency key, or make the method read-only";
     const text = `${caller} asks ${this.name} for a change from a turn that may run again: ${remedy}`;
     return new CallFailure("APPLICATION", text, "NOT_DELIVERED", "FAILED_PRECONDITION");
@@ -249,8 +301,7 @@ export class MemoryActor {
       this.stateJson = turn.stateJson;
       this.schemaVersion = turn.deletesState ? 0 : this.type.schemaVersion || 1;
     }
-    this.version++;
-    for (const notify of this.observers) notify();
+    this.onCommit();
     // A reminder that is due already precedes what the turn sends to its own actor.
     this.fireReminders();
   }

@@ -1,6 +1,12 @@
-import type { InvocationResult_Turn, RetryPolicy } from "../gen/troupe/actor/v1/host_pb.js";
+import { create } from "@bufbuild/protobuf";
+
+import { type InvocationResult_Turn, type RetryPolicy, RetryPolicySchema } from "../gen/troupe/actor/v1/host_pb.js";
 import type { CallFailure } from "./call-failure.js";
 import { bytesOf, LIMITS, retryPauseMs } from "./node-rules.js";
+import type { CallResult } from "./run-machine.js";
+
+/** "cancel" lets the steps of a child finish, and "withdraw" lets no further attempt of a step begin. */
+export type Withdrawal = "cancel" | "withdraw";
 
 export interface Message {
   method: string;
@@ -17,6 +23,18 @@ export interface Message {
   deadline?: Deadline;
   /** For a request and its outcomes: how often its sender had been deleted before. */
   generation?: number;
+  /** The request is a run's call of a step, or its start of a child. */
+  isStep?: boolean;
+  /** For a step: an attempt has begun, other than one that a rate limit has put off. */
+  mayHaveRun?: boolean;
+  /** For a step: the attempt that is running is its last. */
+  isWithdrawn?: boolean;
+  /** In place of an argument: it withdraws the sender's request that has this `contextJson`. */
+  withdrawal?: Withdrawal;
+  /** In place of an argument: the outcome of the step or child that `contextJson` names. */
+  callResult?: CallResult;
+  /** It runs a workflow's function, and is never given up. */
+  isReplay?: boolean;
 }
 
 export const isOutcome = ({ generation, replyMethod }: Message) => generation !== undefined && !replyMethod;
@@ -30,7 +48,7 @@ export type Queued = Message & { sequence: number; id: number };
 
 /** What a worker has said about retrying a failed turn. */
 export type RetryHints = Partial<
-  Pick<InvocationResult_Turn, "retryAfterMs" | "booking" | "noRetry" | "undecodable" | "invalidResult">
+  Pick<InvocationResult_Turn, "retryAfterMs" | "booking" | "noRetry" | "undecodable" | "invalidResult" | "errorType">
 >;
 
 const MAX_STALLS = 600;
@@ -38,6 +56,7 @@ const STALL_PAUSE_MS = 1000;
 const MIN_DEFERRAL_MS = 100;
 const WAIT_FOR_HANDLER_MS = 3_600_000;
 const DEAD_LETTERS_FULL_PAUSE_MS = 30_000;
+const ENDLESS = create(RetryPolicySchema, { maxAttempts: 2 ** 32 - 1 });
 
 const fresh = () => ({
   failures: 0,
@@ -64,8 +83,17 @@ export class Inbox {
   }
 
   push(message: Message): void {
+    this.messages.push(this.numbered(message));
+  }
+
+  numbered(message: Message): Queued {
     const sequence = ++this.last;
-    this.messages.push({ id: sequence, ...message, sequence });
+    return { id: sequence, ...message, sequence };
+  }
+
+  addDeadLetter(message: Queued, failure: CallFailure, nowMs: number): void {
+    if (this.deadLetters.length >= LIMITS.deadLetters) return;
+    this.deadLetters.push({ ...message, tickOf: undefined, error: failure.text, failedMs: nowMs });
   }
 
   remove(matches: (message: Queued) => boolean): void {
@@ -96,7 +124,12 @@ export class Inbox {
       // A short wait for a rate limit stands for the sleep that a handler would take on a node.
       pauseMs = booking?.length ? retryAfterMs : Math.max(retryAfterMs, MIN_DEFERRAL_MS);
     } else if (failure.why === "UNKNOWN_ACTOR") {
-      if (++status.stalls < MAX_STALLS) pauseMs = STALL_PAUSE_MS;
+      if (++status.stalls < MAX_STALLS || message.isReplay) pauseMs = STALL_PAUSE_MS;
+    } else if (message.isReplay) {
+      pauseMs = retryPauseMs(ENDLESS, ++status.failures, 0);
+    } else if (message.isStep && (failure.why === "UNKNOWN_MESSAGE" || undecodable)) {
+      pauseMs = Infinity;
+      status.lacksHandler = true;
     } else if (failure.why === "UNKNOWN_MESSAGE" && !message.replyMethod) {
       if (!status.lacksHandler) pauseMs = WAIT_FOR_HANDLER_MS;
       status.lacksHandler = true;
@@ -108,7 +141,7 @@ export class Inbox {
     }
     if (pauseMs === undefined && !message.replyMethod) {
       if (this.deadLetters.length >= LIMITS.deadLetters) pauseMs = DEAD_LETTERS_FULL_PAUSE_MS;
-      else this.deadLetters.push({ ...message, tickOf: undefined, error: failure.text, failedMs: nowMs });
+      else this.addDeadLetter(message, failure, nowMs);
     }
     if (pauseMs !== undefined) status.retryMs = nowMs + pauseMs;
     return pauseMs === undefined;

@@ -8,6 +8,7 @@ import type { MessageShape } from "@bufbuild/protobuf";
 import { ActorService, type Call } from "../gen/troupe/actor/v1/actor_pb.js";
 import { type HostRequest_Type, HostService, type InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
 import { VirtualActorService } from "../gen/troupe/actor/v1/virtual_pb.js";
+import { fromJson } from "../json.js";
 import { after, onAbort } from "../time.js";
 import { RpcError, type RpcOptions, type Transport, type TransportStream, type UnaryOptions } from "../transport.js";
 import { encode, type Method } from "../wire.js";
@@ -92,8 +93,9 @@ export class MemoryNode implements Backend, Transport, Surroundings {
       const target = this.actor(actor);
       const letters = [...target.inbox.deadLetters];
       for (const letter of letters) {
-        this.enqueue(target, letter);
+        if (!target.run) this.enqueue(target, letter);
         target.inbox.deadLetters.shift();
+        target.run?.receive(letter);
       }
       return { count: letters.length };
     }),
@@ -164,14 +166,23 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     if (committed) this.sent.push(...sentBy(actor.name, committed));
     for (const { actor: target, method, json } of committed?.tells ?? []) {
       try {
-        this.enqueueTell(this.reachable(target), { method, json, sender: actor.name });
+        const receiver = this.reachable(target);
+        const message = { method, json, sender: actor.name };
+        if (receiver.run) receiver.receive(message);
+        else this.enqueueTell(receiver, message);
       } catch (error) {
         // A tell is sent at most once.
         if (!(error instanceof CallFailure)) throw error;
         this.log(`a tell of "${method}" from ${actor.name} to ${target} is dropped`, error);
       }
     }
-    for (const message of actor.outbox.splice(0)) this.actor(message.actor).receive({ ...message, sender: actor.name });
+    for (const { actor: to, ...message } of actor.outbox.splice(0)) {
+      const target = this.actor(to);
+      const { isStep, method, json } = message;
+      if (isStep && !target.run)
+        this.sent.push({ kind: "request", from: actor.name, to, method, argument: fromJson(json) });
+      target.receive({ ...message, sender: actor.name });
+    }
   }
 
   private actor(name: string): MemoryActor {
@@ -218,23 +229,36 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     this.enqueue(actor, message, fromActor ? 0 : actor.type.inboxCapacity);
   }
 
-  private tell(call: Call): object {
+  private tell(call: Call): { dropped: boolean } {
     const actor = this.targetOf(call);
     const message = { method: call.message, json: jsonOf(call) };
     const limit = actor.type.durable ? LIMITS.queuedPayloadBytes : Infinity;
     checkLimit(`the message for ${actor.name}`, bytesOf(message.json), "bytes", limit);
-    const fingerprint = JSON.stringify(["tell", message.method, message.json]);
+    const answer = this.once(actor, call, "tell", () => {
+      if (actor.run) return String(actor.run.accept(message));
+      this.enqueueTell(actor, message);
+      return "";
+    });
+    return { dropped: answer === "false" };
+  }
+
+  /** A repeat of the call with its idempotency key gets the first answer. */
+  private once(actor: MemoryActor, call: Call, kind: "ask" | "tell", action: () => string): string {
+    const fingerprint = JSON.stringify([kind, call.message, jsonOf(call)]);
     const receipt = actor.receiptOf(call.idempotencyKey, fingerprint);
     if (receipt instanceof CallFailure) throw receipt;
-    if (receipt !== undefined) return {};
-    this.enqueueTell(actor, message);
-    actor.storeReceipt(call.idempotencyKey, fingerprint, "");
-    return {};
+    if (receipt !== undefined) return receipt;
+    const answer = action();
+    actor.storeReceipt(call.idempotencyKey, fingerprint, answer);
+    return answer;
   }
 
   private async ask(call: Call, { timeoutMs, signal, traceparent }: UnaryOptions): Promise<string> {
     const actor = this.targetOf(call);
     const { message: method, idempotencyKey, callers, readOnly, retry } = call;
+    const { run } = actor;
+    if (run && readOnly) throw actor.nestedChange(callers.at(-1));
+    if (run) return this.once(actor, call, "ask", () => String(run.accept({ method, json: jsonOf(call) })));
     const tooDeep = callers.length > LIMITS.callDepth;
     if (tooDeep || this.waitsFor(actor.name, callers)) {
       const chain = [...callers, actor.name].join(" -> ");

@@ -59,10 +59,11 @@ export function checkLimit(subject: string, amount: number, what: string, limit:
 export function checkDeclarations(types: readonly HostRequest_Type[], known: Declarations): void {
   const refuse = (message: string) => new RpcError("INVALID_ARGUMENT", message);
   if (types.length === 0 || types.length > 64) throw refuse("a worker must declare 1 to 64 actor types");
-  for (const [i, { name, methods, durable }] of types.entries()) {
+  for (const [i, { name, methods, durable, workflowKeepMs }] of types.entries()) {
     if (!TYPE_NAME.test(name)) throw refuse(`invalid actor name "${name}": use 1 to 100 of A-Z a-z 0-9 _ . -`);
     if (types.findIndex((type) => type.name === name) < i) throw refuse(`the actor type ${name} is declared twice`);
-    if (methods.length === 0 || methods.length > LIMITS.methods || !methods.every(({ name }) => isMethodName(name))) {
+    const lacksMethods = methods.length === 0 && workflowKeepMs === 0n;
+    if (lacksMethods || methods.length > LIMITS.methods || !methods.every(({ name }) => isMethodName(name))) {
       const needed = `1 to ${LIMITS.methods} methods, with names of 1 to ${LIMITS.methodBytes} bytes`;
       throw refuse(`the actor type ${name} needs ${needed}`);
     }

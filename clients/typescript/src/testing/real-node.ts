@@ -8,9 +8,10 @@ import { settingsOf } from "../client.js";
 import { hasCode } from "../errors.js";
 import { ActorService, CallSchema } from "../gen/troupe/actor/v1/actor_pb.js";
 import { type HostRequest_Type, HostRequestSchema, HostResponseSchema } from "../gen/troupe/actor/v1/host_pb.js";
-import { HostService, type InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
-import { VirtualActorService } from "../gen/troupe/actor/v1/virtual_pb.js";
+import { HostService, type Invocation_Turn, type InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
+import { Run_Status, VirtualActorService } from "../gen/troupe/actor/v1/virtual_pb.js";
 import { transportsOf } from "../grpc.js";
+import { fromJson } from "../json.js";
 import { onAbort } from "../time.js";
 import type { RpcOptions, Transport, TransportStream, UnaryOptions } from "../transport.js";
 import { type Backend, sentBy, type SentMessage } from "./backend.js";
@@ -40,6 +41,7 @@ export class RealNode implements Backend, Transport {
   private readonly caller: Caller;
   private readonly declarations = new Map<string, HostRequest_Type>();
   private readonly actors = new Set<string>();
+  private readonly steps = new Set<string>();
   private readonly running = new Set<{ actor: string; instance: bigint }>();
   /** The messages of turns that send to a type which only the node may know. */
   private readonly doubtful: SentMessage[][] = [];
@@ -135,7 +137,7 @@ export class RealNode implements Backend, Transport {
           invocations.set(id, invocation);
           this.running.add(invocation);
           this.actors.add(actor);
-          for (const { method, sender } of turns) this.onArrival(actor, method, sender);
+          for (const turn of turns) this.onArrival(actor, turn);
         }
         return bytes;
       },
@@ -150,13 +152,22 @@ export class RealNode implements Backend, Transport {
     return this.declarations.get(typeNameOf(actor))?.durable;
   }
 
+  private isRun(actor: string): boolean {
+    return Boolean(this.declarations.get(typeNameOf(actor))?.workflowKeepMs);
+  }
+
   private expect(actor: string, method: string, sender: string): Expected {
     const expected = { actor, method, sender, untilMs: performance.now() + TELL_MS };
     this.expected.push(expected);
     return expected;
   }
 
-  private onArrival(actor: string, method: string, sender: string): void {
+  private onArrival(actor: string, { method, sender, json }: Invocation_Turn): void {
+    // A worker does not name the actor of a step, so the call shows only here.
+    if (this.isRun(sender) && !this.steps.has(actor)) {
+      this.steps.add(actor);
+      this.sent.push({ kind: "request", from: sender, to: actor, method, argument: fromJson(json) });
+    }
     const index = this.expected.findIndex(
       (each) => each.actor === actor && each.method === method && each.sender === sender,
     );
@@ -195,15 +206,34 @@ export class RealNode implements Backend, Transport {
   /** The actors with a message or reminder that is due, and has not failed. */
   private async withMessages(): Promise<string[]> {
     const busy = [];
-    for (const actor of [...this.actors].filter((each) => this.isDurable(each))) {
+    // The loop also visits the steps and children that it finds.
+    for (const actor of this.actors) {
+      if (!this.isDurable(actor)) continue;
       const described = await this.caller.call(VirtualActorService.method.describeActor, { actor }, {});
       const { inbox, outbox, reminders, host } = described;
       this.waits.set(actor, inbox?.size && inbox.failures === 0 ? inbox.lastError : "");
       const waiting = (queue: typeof inbox) =>
         queue && queue.size > 0 && queue.failures === 0 && queue.lastError === "";
       const due = waiting(inbox) || reminders.some(({ dueMs }) => dueMs <= this.nowMs);
-      if (waiting(outbox) || (due && host !== "")) busy.push(actor);
+      const isDue = (this.isRun(actor) && (await this.followRun(actor))) || due;
+      if (waiting(outbox) || (isDue && host !== "")) busy.push(actor);
     }
     return busy;
+  }
+
+  /** Adds the run's open steps and its children to the known actors. Returns whether one of its timers is due. */
+  private async followRun(actor: string): Promise<boolean> {
+    try {
+      const request = { actor, attempts: true };
+      const { run, steps, functionError } = await this.caller.call(VirtualActorService.method.getRun, request, {});
+      const entries = run?.entries ?? [];
+      for (const step of steps) this.actors.add(step.actor);
+      for (const { child } of entries) if (child !== "") this.actors.add(child);
+      const isOverdue = entries.some(({ untilMs, doneMs }) => doneMs === 0n && untilMs > 0n && untilMs <= this.nowMs);
+      return isOverdue && run?.status === Run_Status.RUNNING && functionError === "";
+    } catch (error) {
+      if (hasCode(error, "NOT_FOUND")) return false;
+      throw error;
+    }
   }
 }

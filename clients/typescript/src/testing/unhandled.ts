@@ -1,5 +1,4 @@
 // Finds the message behind an inbox that waits for a method or an actor type.
-import type { InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
 import { typeNameOf } from "./node-rules.js";
 
 const NO_TYPE = "no node hosts the actor type ";
@@ -8,7 +7,7 @@ const NO_TYPE = "no node hosts the actor type ";
 export class SendLog {
   private readonly sends = new Map<string, { from: string; to: string; method: string }>();
 
-  add(from: string, { sends }: InvocationResult_Turn): void {
+  add(from: string, { sends }: { sends: readonly { actor: string; method: string }[] }): void {
     for (const { actor: to, method } of sends) this.sends.set(JSON.stringify([from, to, method]), { from, to, method });
   }
 

@@ -45,6 +45,7 @@ launcher() {
 launcher driver "$out/conformance_driver.py"
 launcher driver-sync "$out/conformance_driver.py" --sync
 launcher driver-portable "$out/conformance_driver.py" --portable
+for driver in driver driver-sync driver-portable; do echo '{"lacks": ["branches"]}' >"$out/$driver.json"; done
 launcher example "$out/example.py"
 launcher orders "$out/orders.py"
 launcher jobs -m uvicorn --app-dir "$out" jobs:app

@@ -181,6 +181,9 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
         def forward(self, ctx: troupe.Context, order: Json) -> None:
             ctx.send(order["to"], order.get("method", "add"), order.get("arg", order.get("n")))
 
+        def launch(self, ctx: troupe.Context, order: Json) -> None:
+            ctx.start_workflow(order["type"], order["run"], order.get("input"))
+
         def remind(self, ctx: troupe.Context, order: Json) -> None:
             method, argument = order.get("method", "tick"), order.get("arg", order.get("n"))
             ctx.remind("r", method, argument, zone=order.get("zone", ""), **schedule(order))
@@ -323,18 +326,34 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
     return worker
 
 
-def workflow_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
-    """With `blocking`, the step is a plain function, and otherwise it is async."""
-    worker = troupe.Worker()
+class CardDeclined(Exception):
+    pass
 
-    def conclude(order: Json, has_outage: bool) -> str:
+
+@dataclasses.dataclass
+class NumberedMail:
+    to: int
+
+
+def failure(error: troupe.TroupeError) -> Json:
+    return {"code": error.code.name, "message": str(error), "type": error.type, "may_have_run": error.may_have_run}
+
+
+def declare_steps(worker: troupe.Worker, c: Command, client: Any, blocking: bool) -> dict[str, troupe.Step[Any]]:
+    """With `blocking`, `act` is a plain function, and otherwise it is async."""
+
+    def conclude(order: Json, has_outage: bool) -> Any:
         if has_outage:
             raise troupe.UnavailableError("outage")
         if order.get("fail"):
             raise troupe.DoNotRetryError("refused")
+        if order.get("decline"):
+            raise CardDeclined("declined")
+        if order.get("spoil") and c["version"] == 1:
+            return object()
         return "x" * order.get("size", 0) or str(order.get("tag", ""))
 
-    def act_in_thread(ctx: troupe.Context, order: Json) -> str:
+    def act_in_thread(ctx: troupe.Context, order: Json) -> Any:
         for limit in order.get("throttle", ()):
             ctx.throttle(limit["name"], per_second=limit["per_second"])
         c.event(step="started", tag=order.get("tag", ""), **turn_of(ctx))
@@ -342,7 +361,7 @@ def workflow_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
             time.sleep(0.05)
         return conclude(order, bool(order.get("outage") and client.get(order["outage"])))
 
-    async def act_async(ctx: troupe.Context, order: Json) -> str:
+    async def act_async(ctx: troupe.Context, order: Json) -> Any:
         for limit in order.get("throttle", ()):
             await ctx.throttle(limit["name"], per_second=limit["per_second"])
         c.event(step="started", tag=order.get("tag", ""), **turn_of(ctx))
@@ -350,35 +369,107 @@ def workflow_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
             await asyncio.sleep(0.05)
         return conclude(order, bool(order.get("outage") and await client.get(order["outage"])))
 
+    async def typed_first(ctx: troupe.Context, mail: Mail) -> str:
+        c.event(step="started", tag="typed", **turn_of(ctx))
+        return "typed"
+
+    async def typed_later(ctx: troupe.Context, mail: NumberedMail) -> str:
+        return await typed_first(ctx, Mail(str(mail.to)))
+
     steps = worker.steps(c["type"] + "-steps", retry=retry_policy(c))
-    act = steps(act_in_thread if blocking else act_async, name="act")
+    act = act_in_thread if blocking else act_async
+    if c["version"] == 1:
+        steps(typed_first, name="typed")
+    else:
+        steps(typed_later, name="typed")
+        steps(act, name="added")
+    return {"act": steps(act, name="act"), "undo": steps(act, name="undo", compensation=True)}
 
-    def call(flow: troupe.Flow, instruction: Json) -> troupe.Handle[Any]:
-        padding = {"padding": "x" * instruction["pad"]} if instruction.get("pad") else {}
-        return flow.call(act, instruction.get("arg", {}) | padding)
 
-    async def perform(flow: troupe.Flow, instructions: list[Json], outputs: list[Any]) -> None:
+class Interpreter:
+    """Runs a script in one execution of the workflow's function."""
+
+    def __init__(self, c: Command, flow: troupe.Flow, steps: dict[str, troupe.Step[Any]]) -> None:
+        self.c, self.flow, self.steps = c, flow, steps
+        # By label: the handle, and whether awaiting it has an output.
+        self.handles: dict[str, tuple[troupe.Handle[Any], bool]] = {}
+
+    async def follow(self, script: Json) -> list[Any]:
+        outputs: list[Any] = []
+        try:
+            await self.perform(script.get("do", []), outputs)
+        except troupe.TroupeError as error:
+            outputs.append(failure(error))
+            await self.perform(script.get("undo", []), outputs)
+            if not script.get("recover"):
+                raise
+        finally:
+            await self.perform(script.get("finally", []), [])
+        return outputs
+
+    def begin(self, each: Json) -> troupe.Handle[Any]:
+        match each["op"]:
+            case "child":
+                return self.flow.start(self.c["type"], each["input"], id=each.get("id"))
+            case "signal":
+                return self.flow.signal(each["name"], timeout=Command(each).seconds("timeout_ms"))
+            case "sleep":
+                return self.flow.sleep(each["ms"] / 1000)
+        name, padding = each.get("step", "act"), {"padding": "x" * each["pad"]} if each.get("pad") else {}
+        return self.flow.call(self.steps.get(name, f"{self.c['type']}-steps.{name}"), each.get("arg", {}) | padding)
+
+    async def collect(self, name: str, within_ms: int) -> list[Any]:
+        end, values = self.flow.time + datetime.timedelta(milliseconds=within_ms), []
+        while (value := await self.flow.signal(name, timeout=end - self.flow.time)) is not None:
+            values.append(value)
+        return values
+
+    async def perform(self, instructions: list[Json], outputs: list[Any]) -> None:
+        async def output(handle: troupe.Handle[Any], has_output: bool) -> None:
+            value = await handle
+            if has_output:
+                outputs.append(value)
+
+        flow = self.flow
         for each in instructions:
-            if each.get("version", c["version"]) != c["version"]:
+            if each.get("version", self.c["version"]) != self.c["version"]:
                 continue
+            handles = [self.handles[label][0] for label in each.get("of", ())]
             match each["op"]:
-                case "call":
-                    outputs.append(await call(flow, each))
+                case "call" | "child" | "signal" | "sleep" if "as" in each:
+                    self.handles[each["as"]] = self.begin(each), each["op"] != "sleep"
+                case "call" | "child" | "signal" | "sleep":
+                    await output(self.begin(each), each["op"] != "sleep")
+                case "get":
+                    await output(*self.handles[each["handle"]])
+                case "first":
+                    outputs.append(each["of"][handles.index(await flow.first(*handles))])
+                case "all":
+                    outputs.append(await flow.all(handles))
+                case "detach":
+                    self.handles[each["handle"]][0].detach()
                 case "fan":
-                    handles = [call(flow, each) for _ in range(each["times"])]
+                    handles = [self.begin(each) for _ in range(each["times"])]
                     outputs.append([await handle for handle in handles])
                 case "spawn":
-                    call(flow, each)
-                case "signal":
-                    outputs.append(await flow.signal(each["name"], timeout=Command(each).seconds("timeout_ms")))
-                case "sleep":
-                    await flow.sleep(each["ms"] / 1000)
+                    self.begin(each)
+                case "collect":
+                    outputs.append(await self.collect(each["name"], each["within_ms"]))
+                case "try":
+                    try:
+                        await self.perform(each["do"], outputs)
+                    except troupe.TroupeError as error:
+                        outputs.append(failure(error))
                 case "time":
                     outputs.append(round(flow.time.timestamp() * 1000))
                 case "changed":
                     outputs.append(flow.changed(each["name"]))
                     if outputs[-1]:
-                        await perform(flow, each.get("then", []), outputs)
+                        await self.perform(each.get("then", []), outputs)
+                case "progress":
+                    flow.set_progress(each["value"])
+                case "log":
+                    self.c.event(step="logged", tag=each["tag"], replaying=flow.replaying)
                 case "restart":
                     flow.restart(each["input"])
                 case "text":
@@ -390,32 +481,29 @@ def workflow_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
                 case "await":
                     await asyncio.sleep(0.01)
 
+
+def workflow_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
+    worker = troupe.Worker()
+    steps = declare_steps(worker, c, client, blocking)
     keep: Json = {"keep": c.seconds("keep_ms")} if c.get("keep_ms") else {}
 
     @worker.workflow(c["type"], **keep)
     async def follow_script(flow: troupe.Flow, script: Json) -> list[Any]:
-        outputs: list[Any] = []
-        try:
-            await perform(flow, script.get("do", []), outputs)
-        except troupe.TroupeError as error:
-            outputs.append({"code": error.code.name, "message": str(error)})
-            await perform(flow, script.get("undo", []), outputs)
-            if not script.get("recover"):
-                raise
-        finally:
-            await perform(flow, script.get("finally", []), [])
-        return outputs
+        return await Interpreter(c, flow, steps).follow(script)
 
     return worker
+
+
+def failure_of(run: troupe.WorkflowStatus | troupe.RunSummary) -> Json:
+    return {"failure": failure(run.error)} if run.error else {}
 
 
 def workflow_status(status: troupe.WorkflowStatus) -> Json:
     def entries(log: list[troupe.LogEntry]) -> list[Json]:
         return [{"kind": each.kind, "name": each.name} for each in log]
 
-    fields = {name: getattr(status, name) for name in ("status", "input", "result", "values_withheld")}
-    failure = {"failure": describe(status.error)} if status.error else {}
-    return fields | failure | {"log": entries(status.log), "waiting": entries(status.waiting)}
+    fields = {name: getattr(status, name) for name in ("status", "input", "result", "progress", "values_withheld")}
+    return fields | failure_of(status) | {"log": entries(status.log), "waiting": entries(status.waiting)}
 
 
 def txn_operation(c: Command) -> txn.Operation:
@@ -692,16 +780,26 @@ class Driver:
         self.follow(c, await self.call(c, self.client.host, worker, concurrency=c.get("concurrency")))
 
     async def do_flow_host(self, c: Command) -> None:
-        self.follow(c, await self.call(c, self.client.host, workflow_worker(c, self.client, self.blocking)))
+        worker = workflow_worker(c, self.client, self.blocking)
+        self.follow(c, await self.call(c, self.client.host, worker, concurrency=c.get("concurrency")))
 
     async def do_flow_start(self, c: Command) -> None:
         await self.call(c, self.client.workflow(c["type"], c["run"]).start, c.get("input"))
 
-    async def do_flow_signal(self, c: Command) -> None:
-        await self.call(c, self.client.workflow(c["type"], c["run"]).signal, c["name"], c.get("value"))
+    async def do_flow_signal(self, c: Command) -> Json:
+        signal, value = self.client.workflow(c["type"], c["run"]).signal, [c["value"]] if "value" in c else []
+        return {"accepted": await self.call(c, signal, c["name"], *value)}
 
-    async def do_flow_cancel(self, c: Command) -> None:
-        await self.call(c, self.client.workflow(c["type"], c["run"]).cancel)
+    async def do_flow_cancel(self, c: Command) -> Json:
+        cancel = self.client.workflow(c["type"], c["run"]).cancel
+        return {"accepted": await self.call(c, cancel, withdraw=c.get("withdraw", False))}
+
+    async def do_flow_retry(self, c: Command) -> None:
+        await self.call(c, self.client.workflow(c["type"], c["run"]).retry, c.get("from_entry"))
+
+    async def do_flow_list(self, c: Command) -> Json:
+        runs = await self.collect(c, functools.partial(self.client.list_runs, status=c.get("status")), c["type"])
+        return {"runs": [{"run": each.id, "status": each.status, **failure_of(each)} for each in runs]}
 
     async def do_flow_result(self, c: Command) -> Json:
         return {"result": await self.call(c, self.client.workflow(c["type"], c["run"]).result)}
@@ -770,7 +868,7 @@ class Driver:
         await self.call(c, commit, c["consumer"], int(c["next"]), rewind=c.get("rewind", False))
 
     async def do_feed(self, c: Command) -> Json:
-        feed = functools.partial(self.client.topic(c["topic"]).feed, to=c["to"], method=c["method"])
+        feed = functools.partial(self.client.topic(c["topic"]).feed, to=c["to"], method=c.get("method", ""))
         return {"created": await self.call(c, feed, c["consumer"])}
 
     async def do_feeds(self, c: Command) -> Json:

@@ -13,8 +13,8 @@ from typing import Any
 
 import troupe
 from troupe import Code, Context, Flow
-from troupe._flow import _MAX_UNWINDS
-from troupe.testing import Kit, KitRun, LocalKit, NodeKit
+from troupe._replay import _MAX_UNWINDS
+from troupe.testing import Kit, KitRun, LocalKit, NodeKit, UnhandledMessageError
 
 DAY = datetime.timedelta(days=1)
 needs_node = unittest.skipUnless(os.environ.get("TROUPE_NODE"), "TROUPE_NODE is not set")
@@ -25,6 +25,16 @@ logging.getLogger("troupe").addHandler(logging.NullHandler())
 class Order:
     items: list[str]
     price: decimal.Decimal
+
+
+@dataclasses.dataclass
+class Trip:
+    legs: list[str]
+    seconds_to_pay: float
+
+
+class CardDeclined(troupe.DoNotRetryError):
+    pass
 
 
 class WorkflowCase(unittest.TestCase):
@@ -64,7 +74,15 @@ class WorkflowCase(unittest.TestCase):
         def double(ctx: Context, order: Order) -> Order:
             return Order(order.items * 2, order.price * 2)
 
-        self.double = double
+        @steps(compensation=True)
+        async def refund(ctx: Context) -> None:
+            self.notes.append(await flaky(ctx))
+
+        @steps
+        async def decline(ctx: Context) -> None:
+            raise CardDeclined("no funds")
+
+        self.double, self.refund = double, refund
         worker.workflow("w", **options)(function)
         return worker
 
@@ -121,11 +139,92 @@ class LocalTest(WorkflowCase):
             await flow.call("s.note", "once")
 
         run = self.deploy(function)
-        self.assert_fails(lambda: run.start([1]), Code.INVALID_ARGUMENT, "input must be a dict")
+        # A node answers the start without the error if the worker is slow.
+        self.assert_fails(lambda: (run.start([1]), run.result()), Code.INVALID_ARGUMENT, "input must be a dict")
         run.start({"a": 1, "b": 2})
         run.start({"b": 2.0, "a": 1})
         self.assert_fails(lambda: run.start({"a": True, "b": 2}), Code.ALREADY_EXISTS, "another input")
         self.assertEqual(self.notes, ["once"])
+
+    def test_the_trip_books_its_legs_in_child_runs_and_releases_them_without_a_payment(self) -> None:
+        worker = troupe.Worker()
+        travel = worker.steps("travel")
+
+        @travel
+        def reserve(ctx: Context, leg: str) -> str:
+            return f"seat to {leg}"
+
+        @travel(compensation=True)
+        def release(ctx: Context, seats: list[str]) -> None:
+            self.notes.append(seats)
+
+        @worker.workflow("leg")
+        async def book_leg(flow: Flow, leg: str) -> str:
+            return await flow.call(reserve, leg)
+
+        @worker.workflow("trip")
+        async def book(flow: Flow, trip: Trip) -> list[str]:
+            legs = [flow.start(book_leg, leg) for leg in trip.legs]
+            done = await flow.all(legs)
+            flow.set_progress("waiting for payment")
+            paid, expired = flow.signal("paid"), flow.sleep(datetime.timedelta(seconds=trip.seconds_to_pay))
+            if await flow.first(paid, expired) is expired:
+                await flow.call(release, done)
+                return []
+            return done
+
+        self.kit.host(worker)
+        paid, unpaid, cancelled = (self.kit.workflow("trip", id) for id in ("paid", "unpaid", "cancelled"))
+        for run, seconds in ((paid, 3600), (unpaid, 0.05), (cancelled, 3600)):
+            run.start(Trip(["Oslo", "Rome"], seconds))
+        status, seats = paid.status(), ["seat to Oslo", "seat to Rome"]
+        self.assertEqual((status.progress, len(status.waiting)), ("waiting for payment", 2))
+        self.assertEqual(self.kit.workflow("leg", status.log[0].child_id).result(), seats[0])
+        self.assertEqual((paid.signal("paid"), paid.result(), paid.signal("paid")), (True, seats, False))
+        self.assertEqual((unpaid.result(), self.notes), ([], [seats]))
+        self.assertEqual(
+            (cancelled.cancel(), cancelled.status().status, cancelled.cancel()), (True, "cancelled", False)
+        )
+
+    def test_the_error_of_a_step_has_its_type_and_says_whether_the_step_may_have_run(self) -> None:
+        async def function(flow: Flow) -> list[Any]:
+            errors = []
+            for handle in (flow.call("s.decline"), flow.call("s.flaky")):
+                try:
+                    await handle
+                except troupe.TroupeError as error:
+                    errors.append([error.type, error.may_have_run])
+            return errors
+
+        self.outage = True
+        run = self.start(function)
+        run.cancel(withdraw=True)
+        self.assertEqual(run.status().status, "completed")
+        self.assertEqual((run.result()[0], run.result()[1][1]), (["CardDeclined", True], True))
+
+    def test_an_actor_starts_a_run(self) -> None:
+        async def function(flow: Flow, order: Order) -> Order:
+            return await flow.call(self.double, order)
+
+        worker = self.worker(function)
+
+        @worker.actor("starter", state={})
+        class Starter:
+            def launch(self, ctx: Context) -> None:
+                ctx.start_workflow("w", ctx.id, Order(["tea"], decimal.Decimal(1)))
+
+        self.kit.host(worker)
+        self.kit.tell("starter:1", "launch")
+        self.assertEqual(self.kit.workflow("w", "1").status().result, {"items": ["tea", "tea"], "price": "2"})
+        self.assertEqual([(each.kind, each.method) for each in self.kit.sent("w:1")], [("request", "double")])
+
+    def test_a_call_of_a_missing_step_is_reported_and_waits(self) -> None:
+        async def function(flow: Flow) -> None:
+            await flow.call("s.missing")
+
+        run = self.deploy(function)
+        self.assertRaisesRegex(UnhandledMessageError, "missing", run.start)
+        self.assertEqual(run.status().status, "running")
 
 
 @needs_node
@@ -144,6 +243,31 @@ class OnNodeTest(LocalTest):
         self.assertEqual((run.result(timeout=30), run.status().result), (order, order))
         self.assertTrue(run.delete())
         self.assertRaises(troupe.NotFoundError, run.status)
+
+    def test_a_failed_run_is_listed_and_retried_although_the_function_has_wrapped_the_error(self) -> None:
+        async def function(flow: Flow) -> None:
+            try:
+                await flow.call("s.refuse", "no stock")
+            except troupe.TroupeError as error:
+                raise troupe.AbortedError("no order") from error
+
+        run = self.start(function)
+        [failed] = self.kit.client.list_runs("w", status="failed")
+        self.assertEqual((failed.id, failed.error.type), ("1", "AbortedError"))
+        done = run.status().log[0].done
+        self.kit.advance(0.01)
+        run.retry()
+        self.assertGreater(run.status().log[0].done, done)
+        self.assertRaisesRegex(troupe.InvalidArgumentError, "status", list, self.kit.client.list_runs("w", status="x"))
+
+    def test_the_function_stays_suspended_between_its_steps(self) -> None:
+        async def function(flow: Flow) -> None:
+            self.notes.append("top")
+            for number in range(20):
+                await flow.call("s.note", number)
+
+        self.start(function).result()
+        self.assertEqual(self.notes, ["top", *range(20)])
 
 
 class TimeTest(WorkflowCase):
@@ -229,6 +353,57 @@ class ReplayTest(WorkflowCase):
         self.assert_stuck(self.deploy(other_type), 'the result of the step "s.note" must be str')
         self.assertEqual((self.deploy(original).result(), self.notes), ([1, "kept"], [1]))
 
+    def test_a_loop_in_another_order_suspends_the_run_before_anybody_is_paid_twice(self) -> None:
+        def paying(people: str) -> Callable[..., Any]:
+            async def function(flow: Flow) -> None:
+                for person in people:
+                    await flow.call("s.note", {"to": person, "cents": 1})
+                    await flow.signal("next")
+
+            return function
+
+        run = self.start(paying("abc"))
+        self.deploy(paying("bac"))
+        for _ in range(3):
+            run.signal("next")
+        self.assert_stuck(run, "as entry 0, but the function passes that call's argument in entry 2")
+        self.deploy(paying("abc")).result()
+        self.assertEqual([each["to"] for each in self.notes], ["a", "b", "c"])
+
+    def test_a_result_that_cannot_be_encoded_is_retried(self) -> None:
+        async def function(flow: Flow) -> Any:
+            return await flow.call(ship)
+
+        worker, results = self.worker(function), [object()] * 7 + ["parcel"]
+        ship = worker.steps("t", retry=troupe.RetryPolicy(max_attempts=8))(lambda ctx: results.pop(0), name="ship")
+        self.kit.host(worker)
+        (run := self.kit.workflow("w", "1")).start()
+        self.assertEqual(run.result(600), "parcel")
+
+    def test_replaying_is_false_once_for_each_line(self) -> None:
+        async def function(flow: Flow) -> None:
+            for number in range(3):
+                if not flow.replaying:
+                    lines.append(number)
+                await flow.sleep(1)
+
+        lines: list[int] = []
+        self.start(function).result()
+        self.assertEqual(lines, [0, 1, 2])
+
+    def test_a_function_that_swallows_its_unwinding_does_not_hang_the_worker(self) -> None:
+        async def function(flow: Flow) -> None:
+            # It ends only when the garbage collector closes it.
+            for _ in range(_MAX_UNWINDS + 1):
+                try:
+                    await flow.signal("never")
+                except BaseException:
+                    continue
+
+        with self.assertLogs("troupe", "ERROR") as logs:
+            self.assertEqual(len(self.start(function).status().log), 1)
+        self.assertIn("must not catch BaseException", logs.output[0])
+
     def test_a_change_is_false_only_in_a_run_that_has_passed_it(self) -> None:
         async def old(flow: Flow) -> None:
             await flow.signal("x")
@@ -253,13 +428,9 @@ class ReplayTest(WorkflowCase):
         async def grouped(flow: Flow) -> None:
             raise ExceptionGroup("tasks", [troupe.DoNotRetryError("no")])
 
-        async def swallowing(flow: Flow) -> None:
-            # It ends only when the garbage collector closes it.
-            for _ in range(_MAX_UNWINDS + 1):
-                try:
-                    await flow.signal("never")
-                except BaseException:
-                    continue
+        async def tasks(flow: Flow) -> None:
+            async with asyncio.TaskGroup():
+                await flow.sleep(1)
 
         async def timed(flow: Flow) -> None:
             async with asyncio.timeout(60):
@@ -267,16 +438,19 @@ class ReplayTest(WorkflowCase):
 
         bugs: dict[str, Callable[[Flow], Any]] = {
             "ZeroDivisionError": lambda flow: 1 / 0,
-            "may await only the handles": lambda flow: asyncio.sleep(1),
-            "one at a time": lambda flow: asyncio.gather(flow.sleep(1), return_exceptions=True),
+            "may await only what its flow returns": lambda flow: asyncio.sleep(1),
+            "use flow.all and flow.first": lambda flow: asyncio.gather(flow.sleep(1), return_exceptions=True),
             'argument of the step "s.note" is of type set': lambda flow: flow.call("s.note", {1}),
             "duration of a sleep must be seconds": lambda flow: flow.sleep("1s"),
             "takes a function of worker.steps": lambda flow: flow.call(print),
             "cannot use or await a client": lambda flow: closed.get("k"),
             "move the call into a step": lambda flow: closed.aio.get("k"),
-            "group of exceptions": grouped,
-            "without asyncio.timeout": timed,
-            "must not catch BaseException": swallowing,
+            "takes handles of this flow": lambda flow: flow.first(1),
+            "the progress has 5,002 bytes": lambda flow: flow.set_progress("x" * 5000),
+            "ID of a child run must have": lambda flow: flow.start("w", id=""),
+            r"tasks: \[no\]": grouped,
+            "without asyncio's tasks and timeouts": timed,
+            "TaskGroup": tasks,
         }
 
         def with_bug(bug: Callable[[Flow], Any]) -> Callable[..., Any]:
@@ -345,36 +519,101 @@ class ReplayTest(WorkflowCase):
         async def function(flow: Flow, again: bool) -> Any:
             if again:
                 return [await flow.signal("x"), await flow.signal("x"), await flow.signal("y", timeout=600)]
-            flow.call("s.flaky")
+            flow.call("s.flaky").detach()
             flow.signal("x")
             await flow.signal("restart")
             flow.restart(True)
 
         self.outage = True
         run = self.start(function, False)
-        for name, value in (("x", 1), ("x", 2), ("restart", None)):
+        for name, value in (("x", 1), ("x", 2), ("restart", True)):
             run.signal(name, value)
         self.outage = False
         self.assertEqual((run.result(600), run.status().input), ([1, 2, None], True))
         run.start(False)
 
 
+class HandleTest(WorkflowCase):
+    def test_a_loop_of_waits_that_lose_against_a_timer_misses_no_signal(self) -> None:
+        async def function(flow: Flow) -> Any:
+            while await flow.first(reply := flow.signal("reply"), flow.sleep(DAY)) is not reply:
+                await flow.call("s.flaky")
+            return await reply
+
+        run = self.start(function)
+        self.kit.advance(DAY)
+        self.outage = True
+        self.kit.advance(DAY)
+        run.signal("reply", "during the step")
+        self.outage = False
+        self.assertEqual(run.result(60), "during the step")
+
+    def test_awaiting_a_replaced_wait_is_a_bug(self) -> None:
+        async def function(flow: Flow) -> None:
+            await flow.first(loser := flow.signal("x"), flow.sleep(0))
+            flow.signal("x")
+            await loser
+
+        self.assert_stuck(self.start(function), "a later wait has taken its place")
+
+    def test_all_waits_for_the_slower_step_and_a_forgotten_error_fails_the_run(self) -> None:
+        async def function(flow: Flow) -> None:
+            with contextlib.suppress(troupe.NotFoundError):
+                await flow.all([flow.call("s.refuse", "a"), flow.call("s.flaky"), flow.call("s.refuse", "b")])
+            flow.call("s.refuse", "detached").detach()
+            flow.call("s.refuse", "forgotten")
+
+        self.outage = True
+        run = self.start(function)
+        self.assertEqual(len(run.status().log), 3)
+        self.outage = False
+        self.assertRaisesRegex(troupe.NotFoundError, "forgotten", run.result, 60)
+
+    def test_a_cancelled_child_compensates_before_its_parent(self) -> None:
+        async def function(flow: Flow, depth: int) -> None:
+            try:
+                await (flow.start("w", depth - 1) if depth else flow.call("s.flaky"))
+            except troupe.WorkflowCancelledError:
+                await flow.call("s.note", depth)
+                raise
+
+        self.outage = True
+        run = self.start(function, 2)
+        run.cancel()
+        self.assertEqual(self.notes, [])
+        run.cancel(withdraw=True)
+        self.assertEqual((run.status().status, self.notes), ("cancelled", [0, 1, 2]))
+
+
 class CancellationTest(WorkflowCase):
-    def test_it_is_raised_once_at_the_awaited_wait(self) -> None:
+    def test_it_ends_all_open_waits_and_lets_the_function_wait_again(self) -> None:
         async def function(flow: Flow) -> None:
             other = flow.sleep(DAY)
             try:
                 await flow.signal("x")
             except troupe.WorkflowCancelledError:
-                await other
+                await flow.sleep(60)
                 await flow.call("s.note", "compensated")
-                raise
+                await other
 
         run = self.start(function)
         run.cancel()
-        run.cancel()
-        self.assertRaises(troupe.WorkflowCancelledError, run.result, DAY)
+        self.assertRaises(troupe.WorkflowCancelledError, run.result, 60)
         self.assertEqual((run.status().status, self.notes), ("cancelled", ["compensated"]))
+
+    def test_withdrawing_spares_a_declared_compensation_and_a_call_in_an_except_block(self) -> None:
+        async def function(flow: Flow) -> Any:
+            declared = flow.call(self.refund)
+            try:
+                raise troupe.FailedPreconditionError("no approval")
+            except troupe.TroupeError:
+                return await flow.all([declared, flow.call("s.flaky")])
+
+        self.outage = True
+        run = self.start(function)
+        run.cancel(withdraw=True)
+        self.outage = False
+        self.assertEqual((run.result(60), self.notes), ([None, "recovered"], ["recovered"]))
 
     def test_a_step_in_flight_ends_first_and_no_call_of_the_next_fan_out_starts(self) -> None:
         async def function(flow: Flow) -> Any:
@@ -392,7 +631,7 @@ class CancellationTest(WorkflowCase):
         self.outage = False
         self.assertEqual((run.result(60), self.notes), ("undo recovered", ["undo recovered"]))
 
-    def test_the_error_of_a_step_that_it_waits_for_takes_its_place(self) -> None:
+    def test_after_the_error_of_a_step_it_waits_for_the_next_sleep(self) -> None:
         async def function(flow: Flow) -> None:
             try:
                 for handle in [flow.call("s.flaky"), flow.call("s.refuse", "no stock")]:
@@ -406,15 +645,12 @@ class CancellationTest(WorkflowCase):
         run = self.start(function)
         run.cancel()
         self.outage = False
-        self.assertRaisesRegex(troupe.NotFoundError, "no stock", run.result, 120)
-        self.assertEqual((run.status().status, self.notes), ("failed", ["refund"]))
+        self.assertRaises(troupe.WorkflowCancelledError, run.result, 120)
+        self.assertEqual((run.status().status, self.notes), ("cancelled", ["refund"]))
 
-    def test_an_earlier_error_does_not_take_its_place_and_a_stopped_call_can_be_repeated(self) -> None:
+    def test_a_call_that_it_has_stopped_can_be_repeated(self) -> None:
         async def function(flow: Flow) -> Any:
-            try:
-                await flow.call("s.refuse", "no stock")
-            except troupe.NotFoundError:
-                await flow.call("s.flaky")
+            await flow.call("s.flaky")
             try:
                 return await flow.call("s.note", "stopped")
             except troupe.WorkflowCancelledError:
@@ -460,7 +696,7 @@ class LimitTest(WorkflowCase):
             self.assert_fails(run.result, Code.OUT_OF_RANGE, pattern)
         self.assertEqual(self.notes, ["compensated"] * 3)
 
-    def test_a_full_state_still_takes_errors_small_results_and_an_awaited_signal(self) -> None:
+    def test_a_full_history_still_takes_errors_small_results_and_an_awaited_signal(self) -> None:
         async def function(flow: Flow) -> list[Any]:
             await flow.call("s.text", 780_000)
             failed = 0
@@ -472,9 +708,9 @@ class LimitTest(WorkflowCase):
             return [failed, await flow.call("s.note", await flow.signal("awaited"))]
 
         run = self.start(function)
-        run.signal("other", 1)
+        self.assert_fails(lambda: run.signal("other", "x" * 10_000), Code.OUT_OF_RANGE, 'the signal "other"')
         run.signal("awaited", "small")
-        self.assertEqual((run.result(), len(self.kit.dead_letters("w:1"))), ([150, "small"], 1))
+        self.assertEqual(run.result(), [150, "small"])
 
     def test_an_overlong_input_result_or_signal_is_refused(self) -> None:
         async def function(flow: Flow, input: str) -> str:
@@ -485,8 +721,7 @@ class LimitTest(WorkflowCase):
         run, restarting = self.deploy(function), self.kit.workflow("w", "2")
         self.assert_fails(lambda: run.start("x" * 800_000), Code.OUT_OF_RANGE, "the input would make")
         run.start("x" * 400_000)
-        run.signal("large", "x" * 400_000)
-        self.assertIn('the signal "large"', self.kit.dead_letters("w:1")[0].error)
+        self.assert_fails(lambda: run.signal("large", "x" * 400_000), Code.OUT_OF_RANGE, 'the signal "large"')
         run.signal("end")
         self.assert_fails(run.result, Code.OUT_OF_RANGE, "the workflow's result")
         restarting.start("")
@@ -497,8 +732,7 @@ class LimitTest(WorkflowCase):
         async def function(flow: Flow, error: str) -> str:
             if error:
                 return error
-            for _ in range(2000):
-                await flow.sleep(0)
+            await flow.all([flow.sleep(0) for _ in range(2000)])
             try:
                 return await flow.call("s.note", "never")
             except troupe.OutOfRangeError as full:
@@ -526,7 +760,7 @@ class LimitTest(WorkflowCase):
             for number in range(450):
                 flow.call("s.note", number)
             for _ in range(4):
-                flow.call("s.note", "x" * 300_000)
+                flow.call("s.note", "x" * 300_000).detach()
             return "done"
 
         self.assertEqual(self.start(function).result(), "done")

@@ -38,8 +38,9 @@ from ._topics import AsyncTopic, Batch, Record, TopicFeed, TopicInfo
 from ._tracing import trace, traceparent
 from ._worker import RetryPolicy, Worker, internal, on_activate, on_passivate, on_reply, read_only
 from ._worker_pools import AsyncPool, Task
+from ._workflow import Workflow
 from ._workflow_runs import AsyncWorkflowRun
-from ._workflow_status import LogEntry, WorkflowStatus
+from ._workflow_status import LogEntry, RunSummary, WorkflowStatus
 from .errors import (
     AbortedError,
     AccessError,
@@ -115,6 +116,7 @@ __all__ = [
     "Replayed",
     "RetryLaterError",
     "RetryPolicy",
+    "RunSummary",
     "Service",
     "State",
     "StatePool",
@@ -132,6 +134,7 @@ __all__ = [
     "Update",
     "Watch",
     "Worker",
+    "Workflow",
     "WorkflowCancelledError",
     "WorkflowRun",
     "WorkflowStatus",

@@ -1,4 +1,4 @@
-"""What a worker knows of an actor type, which may be a class, a workflow or a group of steps."""
+"""What a worker knows of an actor type, which may be a class or a group of steps."""
 
 import dataclasses
 import inspect
@@ -12,7 +12,7 @@ from ._shapes import ANY, Shape, read_back
 
 
 class UnreadableStateError(Exception):
-    """A handler raises this if its code does not fit the stored state. The node then tries the other workers."""
+    """A workflow's function does not fit its run's history. The node then tries the other workers."""
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -37,6 +37,8 @@ class ActorType:
     # The names of the hooks, or empty.
     on_activate: str = ""
     on_passivate: str = ""
+    # For a group of steps: the object that all its actors share, so that they need no activation.
+    steps: object = None
 
     def decode_state(self, text: str) -> Any:
         return self.state_shape.decode(json.loads(text), "state")

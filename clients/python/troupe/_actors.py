@@ -40,8 +40,8 @@ async def ask(connection: Connection, call: actor_pb2.Call, timeout: Duration | 
         return (await _send(connection, _ASK, call, timeout)).json
 
 
-async def tell(connection: Connection, call: actor_pb2.Call, timeout: Duration | None) -> None:
-    await _send(connection, _TELL, call, timeout)
+async def tell(connection: Connection, call: actor_pb2.Call, timeout: Duration | None) -> actor_pb2.Accepted:
+    return await _send(connection, _TELL, call, timeout)
 
 
 async def _send(connection: Connection, rpc: Rpc[R], call: actor_pb2.Call, timeout: Duration | None) -> R:

@@ -9,7 +9,7 @@ import uuid
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Self
 
-from . import _coordination, _elections, _host, _management, _pubsub
+from . import _coordination, _elections, _host, _management, _pubsub, _workflow_status
 from ._actors import AsyncActor
 from ._appender import Appender
 from ._connection import Connection
@@ -21,12 +21,14 @@ from ._kv import KeyValue
 from ._management import DeadLetter, Replayed, S
 from ._proto import pubsub_pb2
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
+from ._run_messages import run_name
 from ._state_pools import AsyncStatePool
 from ._streams import AsyncFeed, AsyncService
 from ._topics import AsyncTopic
 from ._worker import Worker
 from ._worker_pools import AsyncPool
-from ._workflow_runs import AsyncWorkflowRun, run_name
+from ._workflow_runs import AsyncWorkflowRun
+from ._workflow_status import RunSummary, Status
 from .errors import InvalidArgumentError
 
 
@@ -127,6 +129,12 @@ class AsyncClient(KeyValue):
     def workflow(self, name: str, id: str, *, result_type: type[S] | None = None) -> AsyncWorkflowRun[S]:
         """Refers to the run `id` of a workflow. It makes no call. The result is a `result_type`, or else plain JSON."""
         return AsyncWorkflowRun(self._connection, run_name(name, id), result_type or Any)
+
+    def list_runs(
+        self, type: str, *, status: Status | None = None, timeout: Duration | None = None
+    ) -> AsyncIterator[RunSummary]:
+        """Yields the runs of a workflow, or those with this status, in no order. `timeout` applies to each page."""
+        return _workflow_status.list_runs(self._connection, type, status, timeout)
 
     def list_actors(self, type: str, *, timeout: Duration | None = None) -> AsyncIterator[str]:
         """Yields "type:id" for each actor that has stored data, in no order. `timeout` applies to each page."""

@@ -11,6 +11,7 @@ from ._asks import Asks
 from ._encoding import BadValueError, Duration, to_millis, to_seconds, to_text
 from ._messages import to_argument
 from ._proto import host_pb2
+from ._run_messages import run_name, start_argument
 from ._shapes import Shape
 from ._streams import log
 from ._throttle import new_request
@@ -133,6 +134,13 @@ class Context(Generic[S]):
     def send(self, actor: str, method: str, argument: Any = ...) -> None:
         """Delivers a message to the durable actor "type:id" exactly once, if this turn commits."""
         self._effects_for("send").sends.add(actor=actor, method=method, json=_encode(argument))
+
+    def start_workflow(self, name: str, id: str, input: Any = None) -> None:
+        """Starts the run `id` of a workflow, if this turn commits.
+
+        A repeat with an equal input does nothing, and one with another input becomes a dead letter of the run.
+        """
+        self.send(run_name(name, id), "start", start_argument(input))
 
     def request(
         self,

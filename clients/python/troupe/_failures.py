@@ -8,6 +8,7 @@ from .errors import DoNotRetryError, RetryLaterError, TroupeError
 
 # Bounds the recursion through causes and groups.
 _MAX_DESCRIBED_ERRORS = 100
+_MAX_TYPE_BYTES = 128
 _CAUSED_BY = ", caused by "
 
 
@@ -40,6 +41,11 @@ def deciding_error(error: Exception) -> Exception:
             if isinstance(member, kind):
                 return member
     return error
+
+
+def error_type_of(error: Exception) -> str:
+    """What a workflow's function gets as `TroupeError.type`."""
+    return type(deciding_error(error)).__name__.encode()[:_MAX_TYPE_BYTES].decode(errors="ignore")
 
 
 def chosen_text_of(error: Exception) -> str:

@@ -10,13 +10,13 @@ from collections.abc import AsyncIterator, Callable, Collection
 from typing import Any, Protocol
 
 from . import _actors
-from ._actor_types import Method, UnreadableStateError
+from ._actor_types import Method
 from ._asks import Asker, Asks
 from ._callers import calling_as
 from ._connection import Connection, Rpc
 from ._context import Context, InvalidEffectError
 from ._encoding import BadValueError, Duration, to_count, to_millis
-from ._failures import deciding_error
+from ._failures import deciding_error, error_type_of
 from ._handlers import Handlers, Job, describe, process_name, public_text
 from ._instances import Instance, Passivations, run_hook
 from ._messages import from_message, to_message, with_text_types
@@ -27,6 +27,7 @@ from ._streams import AsyncService, start
 from ._throttle import ThrottledError, ask_node
 from ._tracing import trace
 from ._worker import Worker
+from ._workflow_host import WorkflowInstances
 from .errors import (
     Code,
     DoNotRetryError,
@@ -142,13 +143,7 @@ class _Invocation:
         for turn in self._wire.turns:
             if self._job.cancelled.is_set():
                 return
-            try:
-                outcome = await self._outcome(turn, state)
-            except UnreadableStateError as error:
-                # A result has turns or this error. After finished turns, the message comes again as the first one.
-                if not self._result.turns:
-                    self._result.state_error = describe(error, f"loading the state of {self._wire.actor!r}")[1]
-                break
+            outcome = await self._outcome(turn, state)
             self._result.turns.append(outcome)
             deletes = outcome.deletes_state or outcome.deletes_actor
             state = self._type.initial_state if deletes else outcome.state_json or state
@@ -185,8 +180,6 @@ class _Invocation:
         self.message_id, self._asks = turn.message_id, Asks(self._session.asker)
         try:
             return await self._turn(turn, state)
-        except UnreadableStateError:
-            raise
         except Exception as error:
             return self._failure(turn, error, invalid_result=isinstance(deciding_error(error), InvalidEffectError))
         finally:
@@ -205,6 +198,7 @@ class _Invocation:
             no_retry=isinstance(deciding, DoNotRetryError),
             undecodable=isinstance(error, _UndecodableError),
             invalid_result=invalid_result,
+            error_type=error_type_of(error) if self._type.steps else "",
         )
 
     async def _turn(self, turn: pb.Invocation.Turn, state: str) -> pb.InvocationResult.Turn:
@@ -273,7 +267,7 @@ class Host:
     def __init__(
         self, worker: Worker, asker: Asker, name: str = "", concurrency: int | None = None, threads: int | None = None
     ) -> None:
-        self._types = dict(worker._types)
+        self._types, self._workflows = dict(worker._types), dict(worker._workflows)
         if threads is not None:
             threads = min(to_count(threads, "threads", 1 << 31), _MAX_CONCURRENCY)
         if concurrency is None:
@@ -283,7 +277,7 @@ class Host:
         self._asker = asker
         self._handlers = Handlers(concurrency, threads or concurrency)
         self.passivations = Passivations()
-        declarations = [each.declaration for each in self._types.values()]
+        declarations = worker._declarations().values()
         self.request = pb.HostRequest(
             open=pb.HostRequest.Open(types=declarations, client=name or process_name(), concurrency=concurrency)
         )
@@ -306,6 +300,7 @@ class Host:
 
     async def consume(self, stream: HostStream) -> None:
         instances: dict[int, Instance] = {}
+        workflows = WorkflowInstances(self._workflows, stream.send)
         leftover = self.request.leftover
         session = _Session(stream, self._asker, self._handlers, self.passivations, leftover, self._announced)
         self._sessions.append(session)
@@ -317,7 +312,12 @@ class Host:
                 for number in response.passivated:
                     if instance := instances.pop(number, None):
                         self.passivations.drop(instance)
+                    else:
+                        workflows.drop(number)
                 for wire in response.invocations:
+                    if wire.HasField("history"):
+                        workflows.invoke(wire)
+                        continue
                     instance = instances.get(wire.instance)
                     if instance and instance.abandon:
                         # The node has given up on that invocation, and one object never runs two.
@@ -329,6 +329,7 @@ class Host:
         finally:
             self._sessions.remove(session)
             self._name_leftover()
+            workflows.close()
             for instance in instances.values():
                 self.passivations.drop(instance)
 

@@ -23,7 +23,7 @@ class Instance:
     def __init__(self, actor_type: ActorType) -> None:
         self.type = actor_type
         # None until it has been activated.
-        self.object: Any = None
+        self.object: Any = actor_type.steps
         # Abandons its invocation, while it has one.
         self.abandon: Callable[[], None] | None = None
         self.dropped = False

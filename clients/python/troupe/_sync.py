@@ -241,6 +241,7 @@ class WorkflowRun(_Facade[AsyncWorkflowRun[S]]):
     start = _blocking(AsyncWorkflowRun.start)
     signal = _blocking(AsyncWorkflowRun.signal)
     cancel = _blocking(AsyncWorkflowRun.cancel)
+    retry = _blocking(AsyncWorkflowRun.retry)
     delete = _blocking(AsyncWorkflowRun.delete)
 
     def status(self, *, timeout: Duration | None = None) -> WorkflowStatus[S]:
@@ -345,6 +346,7 @@ class Client(_Scoped[AsyncClient]):
     watch = _wrapping(AsyncClient.watch, Watch)
     lease = _wrapping(AsyncClient.lease, Lease)
     observe = _feeding(AsyncClient.observe)
+    list_runs = _iterating(AsyncClient.list_runs)
     list_actors = _iterating(AsyncClient.list_actors)
     dead_letters = _iterating(AsyncClient.dead_letters)
     replay_dead_letters = _blocking(AsyncClient.replay_dead_letters)

@@ -283,11 +283,12 @@ class AsyncTopic:
         request = pb.CommitCursorRequest(topic=self._name, consumer=consumer, next=next, rewind=rewind)
         await self._connection.write(_COMMIT, request, timeout)
 
-    async def feed(self, consumer: str, *, to: str, method: str, timeout: Duration | None = None) -> bool:
+    async def feed(self, consumer: str, *, to: str, method: str = "", timeout: Duration | None = None) -> bool:
         """Makes the cluster send each record once, and in order, to `method` of the durable actor `to:SUBJECT`.
 
-        The record's data is the JSON argument. Returns False if the feed exists, and fails with ALREADY_EXISTS if the
-        consumer feeds another type or method. `delete_consumer` ends the feed.
+        The record's data is the JSON argument. If `to` is a workflow, give no method: a record then starts the run
+        of its subject, with its data as the input. Returns False if the feed exists, and fails with ALREADY_EXISTS if
+        the consumer feeds another type or method. `delete_consumer` ends the feed.
         """
         request = pb.CreateFeedRequest(
             topic=self._name,

@@ -6,7 +6,7 @@ import functools
 import inspect
 import math
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 from ._actor_types import ActorType, Method, accepts
@@ -16,11 +16,12 @@ from ._encoding import BadValueError, Duration, to_count, to_millis
 from ._proto import host_pb2
 from ._shapes import ANY, is_typed, read_back, shape_of
 from ._steps import Steps
-from ._workflow_actor import Workflow
+from ._workflow import Workflow
 from .errors import InvalidArgumentError
 
 C = TypeVar("C", bound=type)
 F = TypeVar("F", bound=Callable[..., Any])
+R = TypeVar("R")
 
 _HOUR = 3600
 MAX_INBOX_CAPACITY = 1024
@@ -141,6 +142,7 @@ class Worker:
 
     def __init__(self) -> None:
         self._types: dict[str, ActorType] = {}
+        self._workflows: dict[str, Workflow[Any]] = {}
 
     def actor(
         self,
@@ -229,21 +231,25 @@ class Worker:
 
     def workflow(
         self, name: str, *, keep: Duration = datetime.timedelta(days=30), typed: bool = True
-    ) -> Callable[[F], F]:
+    ) -> Callable[[Callable[..., Coroutine[Any, Any, R]]], Workflow[R]]:
         """Declares an `async` function as a workflow. It takes a Flow, and at most one argument: the run's input.
 
-        The function runs again from the top at each event, so it must be deterministic, and leave effects to steps.
+        A worker may replay the function from the top, so it must be deterministic, and leave effects to steps.
         A finished run is deleted after `keep`. With `typed`, the input is checked and converted by its annotation.
         """
         keep_ms = to_millis(keep, "keep")
 
-        def declare(function: F) -> F:
+        def declare(function: Callable[..., Coroutine[Any, Any, R]]) -> Workflow[R]:
             self._check_new(name)
-            self._types[name] = Workflow(name, function, keep_ms, typed).actor_type()
-            return function
+            workflow = self._workflows[name] = Workflow(name, function, keep_ms, typed)
+            return workflow
 
         return declare
 
+    def _declarations(self) -> dict[str, host_pb2.HostRequest.Type]:
+        of_actors = {name: each.declaration for name, each in self._types.items()}
+        return of_actors | {name: each._declaration for name, each in self._workflows.items()}
+
     def _check_new(self, name: str) -> None:
-        if name in self._types:
+        if name in self._types or name in self._workflows:
             raise ValueError(f"the actor type {name!r} is declared twice")

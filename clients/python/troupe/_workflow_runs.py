@@ -2,30 +2,14 @@
 
 from typing import Any, Generic
 
-from . import _management
-from ._actors import AsyncActor
+from . import _actors, _management
+from ._actors import AsyncActor, new_call
 from ._connection import Connection
-from ._encoding import Duration, to_text
-from ._flow import signal_name
+from ._encoding import Duration
 from ._management import S
+from ._run_messages import cancel_argument, retry_argument, signal_argument, start_argument
 from ._shapes import shape_of
-from ._workflow_state import to_stored
 from ._workflow_status import WorkflowStatus, get_run, read_result, read_status, why_unfinished
-from .errors import InvalidArgumentError
-
-
-def run_name(workflow: str, id: str) -> str:
-    if ":" in to_text(workflow, "the workflow's name"):
-        raise InvalidArgumentError(f"the name of a workflow cannot contain a colon, as {workflow!r:.130} does")
-    return f"{workflow}:{to_text(id, 'the ID of a run')}"
-
-
-def start_argument(input: Any) -> dict[str, Any]:
-    return {"input": to_stored(input, "input")}
-
-
-def signal_argument(name: str, value: Any) -> dict[str, Any]:
-    return {"name": signal_name(name), "value": to_stored(value, "value")}
 
 
 class AsyncWorkflowRun(Generic[S]):
@@ -38,28 +22,41 @@ class AsyncWorkflowRun(Generic[S]):
         self._result_shape = shape_of(result_type)
 
     async def start(self, input: Any = None, *, timeout: Duration | None = None) -> None:
-        """Returns once the run is stored, which needs a worker.
+        """Returns once the run is stored. It needs no running worker.
 
         A repeat with an equal input does nothing, and one with another input fails with ALREADY_EXISTS.
         """
         await self._actor.ask("start", start_argument(input), timeout=timeout)
 
     async def signal(
-        self, name: str, value: Any = None, *, idempotency_key: str = "", timeout: Duration | None = None
-    ) -> None:
-        """The run keeps the signal until its function waits for it, even before `start`. A finished run drops it."""
-        await self._actor.tell("signal", signal_argument(name, value), idempotency_key=idempotency_key, timeout=timeout)
+        self, name: str, value: Any = True, *, idempotency_key: str = "", timeout: Duration | None = None
+    ) -> bool:
+        """The run keeps the signal until its function waits for it, even before `start`.
 
-    async def cancel(self, *, timeout: Duration | None = None) -> None:
-        """Raises WorkflowCancelledError once in the function: at its current wait, or after the step that it awaits.
-
-        If that step fails, its error is raised instead. This call does not wait, and does nothing to a run that is
-        finished, has not started, or was cancelled before.
+        Returns False if the run has finished, and so has dropped the signal.
         """
-        await self._actor.tell("cancel", timeout=timeout)
+        call = new_call(self._name, "signal", signal_argument(name, value), idempotency_key)
+        return not (await _actors.tell(self._connection, call, timeout)).dropped
+
+    async def cancel(self, *, withdraw: bool = False, timeout: Duration | None = None) -> bool:
+        """Ends the run's sleeps and waits with WorkflowCancelledError, or else its next call, and cancels its children.
+
+        The steps that it has called finish. With `withdraw`, they begin no further attempt, unless they compensate.
+        This call does not wait for the run. It returns False if the run has finished or has not started.
+        """
+        call = new_call(self._name, "cancel", cancel_argument(withdraw), "")
+        return not (await _actors.tell(self._connection, call, timeout)).dropped
+
+    async def retry(self, from_entry: int | None = None, *, timeout: Duration | None = None) -> None:
+        """Continues a failed run, by repeating the calls that made it fail under their old message IDs.
+
+        It raises FailedPreconditionError if the run has compensated. Then give `from_entry`, a position in
+        `status().log`: the run forgets that entry and all later ones, and makes those calls under new message IDs.
+        """
+        await self._actor.ask("retry", retry_argument(from_entry), timeout=timeout)
 
     async def delete(self, *, timeout: Duration | None = None) -> bool:
-        """Removes the run without compensation, and returns whether it existed. Steps in flight still run."""
+        """Removes the run without compensation, and withdraws its steps and children. Returns whether it existed."""
         return await self._actor.delete(timeout=timeout)
 
     async def status(self, *, timeout: Duration | None = None) -> WorkflowStatus[S]:

@@ -3,25 +3,32 @@
 import dataclasses
 import datetime
 import json
-from typing import Any, Generic, cast
+from collections.abc import AsyncIterator
+from typing import Any, Generic, Literal, cast, get_args
 
 from ._connection import Connection, Rpc
 from ._encoding import Duration, to_millis, to_time
 from ._management import S
 from ._proto import virtual_pb2 as pb
+from ._run_entries import error_from, label_of
+from ._run_messages import workflow_name
 from ._shapes import Shape
-from ._workflow_state import FINISHED, Kind, Status, label_of
-from .errors import TroupeError, WorkflowCancelledError, error_for
+from .errors import InvalidArgumentError, TroupeError
+
+Kind = Literal["call", "child", "signal", "sleep", "changed"]
+Status = Literal["pending", "running", "completed", "failed", "cancelled"]
 
 _GET_RUN = Rpc("/troupe.actor.v1.VirtualActorService/GetRun", pb.GetRunResponse)
+_LIST_RUNS = Rpc("/troupe.actor.v1.VirtualActorService/ListRuns", pb.ListRunsResponse)
+_FINISHED = (pb.Run.COMPLETED, pb.Run.FAILED, pb.Run.CANCELLED)
 
 
 @dataclasses.dataclass(frozen=True)
 class LogEntry:
-    """A call, wait, sleep or change marker of a run."""
+    """A call, child, wait, sleep or change marker of a run."""
 
     kind: Kind
-    # "GROUP.STEP", or the name of the signal or marker. Empty for a sleep.
+    # "GROUP.STEP", or the name of the child's workflow, the signal or the marker. Empty for a sleep.
     name: str
     # When a sleep ends, or a wait times out.
     until: datetime.datetime | None
@@ -31,6 +38,8 @@ class LogEntry:
     result: Any
     error: TroupeError | None
     timed_out: bool
+    # The ID of a child run, or else empty.
+    child_id: str = ""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,6 +62,41 @@ class WorkflowStatus(Generic[S]):
     # The client lacks the permission `inspect`. So `input` and the entries' results are None, and the entries' errors
     # and `last_error` lack their details.
     values_withheld: bool = False
+    # What the function has last given to `flow.set_progress`, as plain JSON.
+    progress: Any = None
+
+
+@dataclasses.dataclass(frozen=True)
+class RunSummary:
+    """A run in a listing. The fields are as in WorkflowStatus."""
+
+    id: str
+    status: Status
+    started: datetime.datetime | None
+    ended: datetime.datetime | None
+    error: TroupeError | None
+    # For a running run: why its function, or else its oldest open step, has failed or cannot run.
+    last_error: str
+    progress: Any
+
+
+async def list_runs(
+    connection: Connection, workflow: str, status: Status | None, timeout: Duration | None
+) -> AsyncIterator[RunSummary]:
+    if status is not None and status not in get_args(Status):
+        raise InvalidArgumentError(f"status must be one of {', '.join(get_args(Status))}, not {status!r:.40}")
+    request = pb.ListRunsRequest(type=workflow_name(workflow), statuses=[status.upper()] if status else [])
+    async for page in connection.pages(_LIST_RUNS, request, timeout):
+        for run in page.runs:
+            yield RunSummary(
+                id=run.actor.partition(":")[2],
+                status=_status_of(run),
+                started=_time(run.started_ms),
+                ended=_time(run.ended_ms),
+                error=_error_of(run),
+                last_error=run.stuck_error,
+                progress=_value(run.progress_json),
+            )
 
 
 async def get_run(connection: Connection, actor: str, wait: float, timeout: Duration | None) -> pb.GetRunResponse:
@@ -75,6 +119,7 @@ def read_status(wire: pb.GetRunResponse, shape: Shape) -> WorkflowStatus:
         error=_error_of(run),
         last_error=wire.function_error or wire.dead_letter_error,
         values_withheld=wire.values_withheld,
+        progress=_value(run.progress_json),
     )
 
 
@@ -87,12 +132,12 @@ def read_result(wire: pb.GetRunResponse, shape: Shape) -> Any:
 
 def why_unfinished(wire: pb.GetRunResponse) -> str:
     """Empty for a finished run."""
-    if _status_of(wire.run) in FINISHED:
+    if wire.run.status in _FINISHED:
         return ""
     if wire.function_error:
         return str(wire.function_error)
-    if awaited := next((_entry(each) for each in wire.run.entries if not each.done_ms), None):
-        return f"it waits for {label_of({'kind': awaited.kind, 'name': awaited.name})}"
+    if awaited := next((each for each in wire.run.entries if not each.done_ms), None):
+        return f"it waits for {label_of(awaited.kind, awaited.name)}"
     return "it has not been started" if wire.run.status == pb.Run.PENDING else "it is running"
 
 
@@ -101,9 +146,8 @@ def _status_of(run: pb.Run) -> Status:
 
 
 def _error_of(wire: pb.Run | pb.Run.Entry) -> TroupeError | None:
-    if isinstance(wire, pb.Run) and wire.status == pb.Run.CANCELLED:
-        return WorkflowCancelledError(wire.error.message, reason="APPLICATION")
-    return error_for(wire.error.code, wire.error.message, "APPLICATION") if wire.HasField("error") else None
+    cancelled = isinstance(wire, pb.Run) and wire.status == pb.Run.CANCELLED
+    return error_from(wire.error, is_cancellation=cancelled) if cancelled or wire.HasField("error") else None
 
 
 def _entry(entry: pb.Run.Entry) -> LogEntry:
@@ -117,6 +161,7 @@ def _entry(entry: pb.Run.Entry) -> LogEntry:
         result=_value(entry.result_json),
         error=_error_of(entry),
         timed_out=entry.timed_out,
+        child_id=entry.child.partition(":")[2],
     )
 
 

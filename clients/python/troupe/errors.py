@@ -31,6 +31,10 @@ class TroupeError(Exception):
     """`reason` names a troupe.actor.v1.CallError.Reason, or is empty. It is "APPLICATION" if a handler failed."""
 
     code = Code.INTERNAL
+    # For the error of a step or of a run: the name of the class that was raised there, such as "CardDeclined".
+    type = ""
+    # For the error of a step: false only if no attempt of the step has begun.
+    may_have_run = False
     # If a handler lets the error escape, callers without the inspect permission get this text in place of the message.
     # It is empty for an error that no handler has chosen, since that may name keys or quote values.
     _public_message: str | None = None
@@ -150,7 +154,7 @@ class DoNotRetryError(TroupeError):
 
 
 class WorkflowCancelledError(TroupeError):
-    """A workflow's function gets this once after `cancel`. It is also the error of a run that has let it escape."""
+    """A workflow's function gets this after `cancel`. It is also the error of a run that has let it escape."""
 
     code = Code.CANCELLED
 

@@ -13,10 +13,12 @@ ACTOR_STATE_UNSPECIFIED: ActorState
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Accepted(_message.Message):
-    __slots__ = ["node"]
+    __slots__ = ["dropped", "node"]
+    DROPPED_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
+    dropped: bool
     node: str
-    def __init__(self, node: _Optional[str] = ...) -> None: ...
+    def __init__(self, node: _Optional[str] = ..., dropped: bool = ...) -> None: ...
 
 class ActorInfo(_message.Message):
     __slots__ = ["handled", "id", "last_failure", "mailbox_capacity", "mailbox_depth", "messages", "name", "node", "parent_id", "restarts", "state", "type"]

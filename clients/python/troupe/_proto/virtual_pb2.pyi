@@ -398,42 +398,55 @@ class ReplayDeadLettersResponse(_message.Message):
     def __init__(self, count: _Optional[int] = ..., next_page_token: _Optional[str] = ..., skipped: _Optional[int] = ...) -> None: ...
 
 class Run(_message.Message):
-    __slots__ = ["actor", "cancel_requested", "ended_ms", "entries", "epoch", "error", "input_json", "result_json", "started_ms", "status", "unread_signals"]
+    __slots__ = ["actor", "cancel_requested", "ended_ms", "entries", "epoch", "error", "input_json", "parent", "progress_json", "result_json", "started_ms", "status", "stuck_error", "unread_signals"]
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = []
     class Entry(_message.Message):
-        __slots__ = ["done_ms", "error", "kind", "name", "result_json", "timed_out", "unsent", "until_ms"]
+        __slots__ = ["child", "compensates", "done_ms", "error", "kind", "name", "replaced", "result_json", "timed_out", "unsent", "until_ms", "withdrawn"]
         class Kind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
             __slots__ = []
         CALL: Run.Entry.Kind
         CHANGED: Run.Entry.Kind
+        CHILD: Run.Entry.Kind
+        CHILD_FIELD_NUMBER: _ClassVar[int]
+        COMPENSATES_FIELD_NUMBER: _ClassVar[int]
         DONE_MS_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
         KIND_FIELD_NUMBER: _ClassVar[int]
         KIND_UNSPECIFIED: Run.Entry.Kind
         NAME_FIELD_NUMBER: _ClassVar[int]
+        REPLACED_FIELD_NUMBER: _ClassVar[int]
         RESULT_JSON_FIELD_NUMBER: _ClassVar[int]
         SIGNAL: Run.Entry.Kind
         SLEEP: Run.Entry.Kind
         TIMED_OUT_FIELD_NUMBER: _ClassVar[int]
         UNSENT_FIELD_NUMBER: _ClassVar[int]
         UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+        WITHDRAWN_FIELD_NUMBER: _ClassVar[int]
+        child: str
+        compensates: bool
         done_ms: int
         error: Run.Error
         kind: Run.Entry.Kind
         name: str
+        replaced: bool
         result_json: str
         timed_out: bool
         unsent: bool
         until_ms: int
-        def __init__(self, kind: _Optional[_Union[Run.Entry.Kind, str]] = ..., name: _Optional[str] = ..., until_ms: _Optional[int] = ..., done_ms: _Optional[int] = ..., unsent: bool = ..., timed_out: bool = ..., result_json: _Optional[str] = ..., error: _Optional[_Union[Run.Error, _Mapping]] = ...) -> None: ...
+        withdrawn: bool
+        def __init__(self, kind: _Optional[_Union[Run.Entry.Kind, str]] = ..., name: _Optional[str] = ..., until_ms: _Optional[int] = ..., done_ms: _Optional[int] = ..., unsent: bool = ..., timed_out: bool = ..., result_json: _Optional[str] = ..., error: _Optional[_Union[Run.Error, _Mapping]] = ..., child: _Optional[str] = ..., compensates: bool = ..., withdrawn: bool = ..., replaced: bool = ...) -> None: ...
     class Error(_message.Message):
-        __slots__ = ["code", "message"]
+        __slots__ = ["code", "may_have_run", "message", "type"]
         CODE_FIELD_NUMBER: _ClassVar[int]
+        MAY_HAVE_RUN_FIELD_NUMBER: _ClassVar[int]
         MESSAGE_FIELD_NUMBER: _ClassVar[int]
+        TYPE_FIELD_NUMBER: _ClassVar[int]
         code: int
+        may_have_run: bool
         message: str
-        def __init__(self, code: _Optional[int] = ..., message: _Optional[str] = ...) -> None: ...
+        type: str
+        def __init__(self, code: _Optional[int] = ..., message: _Optional[str] = ..., type: _Optional[str] = ..., may_have_run: bool = ...) -> None: ...
     class Signal(_message.Message):
         __slots__ = ["name", "value_json"]
         NAME_FIELD_NUMBER: _ClassVar[int]
@@ -451,12 +464,15 @@ class Run(_message.Message):
     ERROR_FIELD_NUMBER: _ClassVar[int]
     FAILED: Run.Status
     INPUT_JSON_FIELD_NUMBER: _ClassVar[int]
+    PARENT_FIELD_NUMBER: _ClassVar[int]
     PENDING: Run.Status
+    PROGRESS_JSON_FIELD_NUMBER: _ClassVar[int]
     RESULT_JSON_FIELD_NUMBER: _ClassVar[int]
     RUNNING: Run.Status
     STARTED_MS_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     STATUS_UNSPECIFIED: Run.Status
+    STUCK_ERROR_FIELD_NUMBER: _ClassVar[int]
     UNREAD_SIGNALS_FIELD_NUMBER: _ClassVar[int]
     actor: str
     cancel_requested: bool
@@ -465,11 +481,14 @@ class Run(_message.Message):
     epoch: int
     error: Run.Error
     input_json: str
+    parent: str
+    progress_json: str
     result_json: str
     started_ms: int
     status: Run.Status
+    stuck_error: str
     unread_signals: _containers.RepeatedCompositeFieldContainer[Run.Signal]
-    def __init__(self, actor: _Optional[str] = ..., status: _Optional[_Union[Run.Status, str]] = ..., started_ms: _Optional[int] = ..., ended_ms: _Optional[int] = ..., epoch: _Optional[int] = ..., input_json: _Optional[str] = ..., result_json: _Optional[str] = ..., error: _Optional[_Union[Run.Error, _Mapping]] = ..., entries: _Optional[_Iterable[_Union[Run.Entry, _Mapping]]] = ..., unread_signals: _Optional[_Iterable[_Union[Run.Signal, _Mapping]]] = ..., cancel_requested: bool = ...) -> None: ...
+    def __init__(self, actor: _Optional[str] = ..., status: _Optional[_Union[Run.Status, str]] = ..., started_ms: _Optional[int] = ..., ended_ms: _Optional[int] = ..., epoch: _Optional[int] = ..., input_json: _Optional[str] = ..., result_json: _Optional[str] = ..., error: _Optional[_Union[Run.Error, _Mapping]] = ..., entries: _Optional[_Iterable[_Union[Run.Entry, _Mapping]]] = ..., unread_signals: _Optional[_Iterable[_Union[Run.Signal, _Mapping]]] = ..., cancel_requested: bool = ..., progress_json: _Optional[str] = ..., parent: _Optional[str] = ..., stuck_error: _Optional[str] = ...) -> None: ...
 
 class StoredPayload(_message.Message):
     __slots__ = ["json", "protobuf", "schema_version", "size_bytes", "type"]

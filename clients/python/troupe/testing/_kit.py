@@ -13,8 +13,8 @@ from .._loop import run
 from .._management import S
 from .._messages import from_message
 from .._proto import actor_pb2, host_pb2, virtual_pb2
+from .._run_messages import run_name
 from .._worker import Worker
-from .._workflow_runs import run_name
 from ..errors import ClosedError, InvalidArgumentError, TroupeError
 from ._durations import to_seconds
 from ._workflows import KitRun
@@ -154,7 +154,7 @@ class Kit:
 
     def host(self, *workers: Worker) -> None:
         """Replaces all workers, as a deployment does. Stored data stays, and queued messages wait for a worker."""
-        names = [name for worker in workers for name in worker._types]
+        names = [name for worker in workers for name in worker._declarations()]
         if twice := [name for name in names if names.count(name) > 1]:
             raise InvalidArgumentError(f"two workers declare the actor type {twice[0]!r}; a kit takes only one")
         self._run(self._runtime.host(list(workers)))

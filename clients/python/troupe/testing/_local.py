@@ -14,6 +14,7 @@ from .._encoding import Duration, to_millis, to_time
 from .._host import Host
 from .._proto import actor_pb2, virtual_pb2
 from .._proto import host_pb2 as pb
+from .._run_entries import error_from
 from .._streams import log
 from .._worker import MAX_INBOX_CAPACITY, Worker
 from ..errors import Code, TroupeError, UnknownOutcomeError, error_for
@@ -23,7 +24,7 @@ from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, parse, sent_by, ty
 from ._limiters import Limiters
 from ._link import Link
 from ._rules import refusal
-from ._runs import report_run
+from ._runs import Runs
 from ._stored import Message, Receipt, Result, StoredActor
 
 R = TypeVar("R")
@@ -75,24 +76,26 @@ class _LocalRuntime:
         self._turns: set[asyncio.Task[Any]] = set()
         # Who asks whom at the moment.
         self._waits: list[tuple[str, str]] = []
+        self._runs = Runs(self.now, self._actor, self._enqueue)
 
     def now(self) -> int:
         return self._now
 
     async def host(self, workers: list[Worker]) -> None:
         for worker in workers:
-            if not 1 <= len(worker._types) <= 64:
+            if not 1 <= len(worker._declarations()) <= 64:
                 raise error_for(Code.INVALID_ARGUMENT, "a worker must declare 1 to 64 actor types")
-            for each in worker._types.values():
-                _rules.check_declaration(each.declaration, self._durable)
+            for each in worker._declarations().values():
+                _rules.check_declaration(each, self._durable)
         await self.close()
         for worker in workers:
             self._links.append(Link(Host(worker, self._asker)))
-            for name, each in worker._types.items():
-                self._durable[name], self._declared[name] = each.declaration.durable, each.declaration
+            for name, each in worker._declarations().items():
+                self._durable[name], self._declared[name] = each.durable, each
                 self._hosted[name] = self._links[-1]
         for actor in self._actors.values():
             actor.instance, actor.idle_at = 0, math.inf
+            actor.keep = self._declared[type_of(actor.name)].workflow_keep_ms
             if actor.inbox and actor.inbox[0].waits_for_worker:
                 actor.inbox[0].waits_for_worker, actor.inbox[0].retry_at = False, 0
 
@@ -130,7 +133,11 @@ class _LocalRuntime:
     async def tell(self, call: actor_pb2.Call) -> None:
         actor = self._admit(call, _rules.MAX_QUEUED_BYTES)
         if self._receipt(actor, call, "tell") is None:
-            self._accept_tell(actor, pb.Invocation.Turn(method=call.message, json=call.json))
+            turn = pb.Invocation.Turn(method=call.message, json=call.json)
+            if not actor.keep:
+                self._accept_tell(actor, turn)
+            elif (result := self._runs.receive(actor, Message(turn))) and result.error:
+                raise result.error
             self._store_receipt(actor, call, "tell", Result())
 
     async def settle(self) -> None:
@@ -155,13 +162,15 @@ class _LocalRuntime:
                 self._passivate(actor)
             self._fire_reminders(actor)
             self._expire_requests(actor)
+            if actor.run:
+                self._runs.proceed(actor)
         await asyncio.sleep(0)
 
     async def state(self, actor: str) -> tuple[str, int]:
         return self._actor(actor).state, self._actor(actor).schema_version
 
     async def get_run(self, actor: str) -> virtual_pb2.GetRunResponse:
-        return report_run(self._actor(actor))
+        return self._runs.report(self._actor(actor))
 
     async def sent(self) -> list[Sent]:
         return list(self._sent)
@@ -190,6 +199,7 @@ class _LocalRuntime:
     def _actor(self, name: str) -> StoredActor:
         if name not in self._actors:
             self._actors[name] = StoredActor(name, _rules.is_durable(name, self._durable))
+            self._actors[name].keep = self._declared[type_of(name)].workflow_keep_ms
         return self._actors[name]
 
     def _reachable(self, name: str) -> StoredActor:
@@ -233,9 +243,13 @@ class _LocalRuntime:
             expires = self._now + _RECEIPT_RETENTION
             actor.receipts[call.idempotency_key] = Receipt((kind, call.message, call.json), result, expires)
 
-    def _method(self, actor: StoredActor, turn: pb.Invocation.Turn) -> pb.HostRequest.Method:
+    def _link(self, actor: StoredActor) -> Link:
         if type_of(actor.name) not in self._hosted:
             raise refusal("HOST_UNAVAILABLE", f"no worker hosts {actor.name} at the moment")
+        return self._hosted[type_of(actor.name)]
+
+    def _method(self, actor: StoredActor, turn: pb.Invocation.Turn) -> pb.HostRequest.Method:
+        self._link(actor)
         return self._declared_method(actor, turn)
 
     def _declared_method(self, actor: StoredActor, turn: pb.Invocation.Turn) -> pb.HostRequest.Method:
@@ -259,6 +273,8 @@ class _LocalRuntime:
     async def _answer(self, actor: StoredActor, call: actor_pb2.Call) -> Result:
         turn = pb.Invocation.Turn(method=call.message, json=call.json, callers=call.callers, read_only=call.read_only)
         turn.message_id, turn.attempt = self._message_id(actor, call.idempotency_key), 1
+        if actor.keep:
+            return await self._answer_as_run(actor, call, turn)
         await self._handle_waiting_ticks(actor)
         async with actor.busy:
             try:
@@ -268,11 +284,7 @@ class _LocalRuntime:
             except TroupeError as error:
                 return Result(error=error)
             if call.read_only and actor.durable and not reads:
-                text = (
-                    f"{call.callers[-1]} asks {actor.name} for a change from a turn that may run again: "
-                    "use send or request, give an idempotency key, or make the method read-only"
-                )
-                return Result(error=error_for(Code.FAILED_PRECONDITION, text, "APPLICATION"))
+                return _refuse_change(actor, call)
             result = await self._run(actor, turn, reply_is_stored=actor.durable and not reads)
             failure = result.error
             final = not failure or (failure.reason in _RECEIPT_REASONS and not _rules.is_transient(failure))
@@ -280,9 +292,22 @@ class _LocalRuntime:
                 self._store_receipt(actor, call, "ask", result)
             return result
 
+    async def _answer_as_run(self, actor: StoredActor, call: actor_pb2.Call, turn: pb.Invocation.Turn) -> Result:
+        if call.read_only:
+            return _refuse_change(actor, call)
+        result = self._receipt(actor, call, "ask") or self._runs.receive(actor, Message(turn))
+        assert result
+        # A `start` waits for the first replay, which may reject the input.
+        if turn.method == "start" and not result.error and (run := self._runs.machine(actor)).is_new:
+            await self._handle_queued(actor)
+            if run.input_rejected and run.error:
+                return Result(error=error_from(run.error))
+        self._store_receipt(actor, call, "ask", result)
+        return result
+
     def _accept_tell(self, actor: StoredActor, turn: pb.Invocation.Turn) -> None:
         # Without a worker, only a client's tell is checked, against the methods of the last one.
-        if type_of(actor.name) in self._hosted or not turn.sender:
+        if not actor.keep and (type_of(actor.name) in self._hosted or not turn.sender):
             self._declared_method(actor, turn)
         if len(actor.inbox) >= (self._declared[type_of(actor.name)].inbox_capacity or MAX_INBOX_CAPACITY):
             raise refusal("MAILBOX_FULL", f"the inbox of {actor.name} is full, with {len(actor.inbox)} messages")
@@ -291,14 +316,21 @@ class _LocalRuntime:
     def _enqueue(self, actor: StoredActor, message: Message) -> None:
         turn, request = message.turn, message.request
         turn.message_id = turn.message_id or self._message_id(actor)
-        actor.inbox.append(message)
-        self._queued[actor.name] = actor
-        if request:
+        if request and not message.is_step:
             self._actor(turn.sender).requests[message] = self._now + (request.timeout_ms or math.inf), actor.name
+        if not actor.keep or message.is_replay:
+            actor.inbox.append(message)
+            self._queued[actor.name] = actor
+        elif result := self._runs.receive(actor, message):
+            if result.error and not request:
+                actor.give_up(message, result.error, self._now)
+            self._conclude(message, result)
 
     def _conclude(self, message: Message, result: Result) -> None:
         """If it is a request, its sender gets the first outcome."""
-        if message.request and message in (sender := self._actor(message.turn.sender)).requests:
+        if message.is_step:
+            self._runs.conclude(message, result)
+        elif message.request and message in (sender := self._actor(message.turn.sender)).requests:
             _, target = sender.requests.pop(message)
             turn = pb.Invocation.Turn(method=message.request.reply_method, json=message.outcome(result), sender=target)
             self._enqueue(sender, Message(turn, is_outcome=True))
@@ -330,7 +362,7 @@ class _LocalRuntime:
             if actor.durable:
                 message.turn.booking = message.booking
             try:
-                result = await self._run(actor, message.turn, reply_is_stored=actor.durable)
+                result = await self._attempt(actor, message)
                 stays = self._is_retried(actor, message, result)
             finally:
                 if stays:
@@ -338,12 +370,49 @@ class _LocalRuntime:
                     self._queued[actor.name] = actor
             if not stays:
                 self._conclude(message, result)
+            if not stays and message.is_replay:
+                actor.replay_queued = False
+                self._runs.proceed(actor)
+
+    async def _attempt(self, actor: StoredActor, message: Message) -> Result:
+        if message.is_replay:
+            return await self._replay(actor, message.turn)
+        if message.withdrawn:
+            return Result(error=error_for(Code.CANCELLED, "the call was withdrawn", "APPLICATION"))
+        result = await self._run(actor, message.turn, reply_is_stored=actor.durable)
+        reached_handler = not result.error or (result.error.reason == "APPLICATION" and not result.undecodable)
+        message.may_have_run |= reached_handler and not result.booking
+        return result
+
+    async def _replay(self, actor: StoredActor, turn: pb.Invocation.Turn) -> Result:
+        """Each replay gets a new instance, so a test sees it if the function cannot repeat itself."""
+        run = self._runs.machine(actor)
+        history = run.history()
+        try:
+            link = self._link(actor)
+            try:
+                effects = await self._invoke(actor, turn, self._declared[type_of(actor.name)], link, history)
+            finally:
+                self._passivate(actor)
+        except TroupeError as error:
+            return Result(error=error)
+        if effects.undecodable:
+            run.reject_input(effects.error, self._now)
+            return Result()
+        if effects.code:
+            return Result(error=error_for(effects.code, effects.error, "APPLICATION"))
+        sends = self._runs.sends_of(actor, effects.commands)
+        if unknown := next((each for each in sends if type_of(each.actor) not in self._durable), None):
+            return Result(error=_rules.unknown_type(unknown.actor), sends=sends)
+        self._sent += sent_by(actor.name, pb.InvocationResult.Turn(sends=sends))
+        run.apply(effects.commands, effects.more_commands, len(history.outcomes), self._now)
+        return Result()
 
     def _is_retried(self, actor: StoredActor, message: Message, result: Result) -> bool:
         if not result.error or not actor.durable:
             return False
         message.unhandled = None
-        if result.error.reason == "UNKNOWN_MESSAGE" and not message.request:
+        if result.error.reason == "UNKNOWN_MESSAGE" and (message.is_step or not message.request):
             turn = message.turn
             sender = turn.sender or (f"the reminder {turn.reminder!r}" if turn.reminder else "a client")
             message.unhandled = Unhandled.of(actor.name, sender, actor.name, turn.method)
@@ -363,6 +432,7 @@ class _LocalRuntime:
             return Result(error=error)
         if effects.code:
             failure = error_for(effects.code, effects.error, "APPLICATION")
+            failure.type = effects.error_type
             return Result(
                 error=failure,
                 retry_after=effects.retry_after_ms,
@@ -386,7 +456,12 @@ class _LocalRuntime:
         return Result(effects.reply_json or "null")
 
     async def _invoke(
-        self, actor: StoredActor, turn: pb.Invocation.Turn, declared: pb.HostRequest.Type, link: Link
+        self,
+        actor: StoredActor,
+        turn: pb.Invocation.Turn,
+        declared: pb.HostRequest.Type,
+        link: Link,
+        history: pb.RunHistory | None = None,
     ) -> pb.InvocationResult.Turn:
         suspended = f"{actor.name} is suspended, and keeps its data until a program can read it"
         if actor.schema_version > max(declared.schema_version, 1):
@@ -405,6 +480,7 @@ class _LocalRuntime:
             version=actor.version,
             time_ms=self._now,
             turns=[turn],
+            history=history,
         )
         result = await link.invoke(invocation, limit)
         if result is None:
@@ -432,3 +508,11 @@ class _LocalRuntime:
     def _passivate(self, actor: StoredActor) -> None:
         self._hosted[type_of(actor.name)].passivate(actor.instance)
         actor.instance, actor.idle_at = 0, math.inf
+
+
+def _refuse_change(actor: StoredActor, call: actor_pb2.Call) -> Result:
+    text = (
+        f"{call.callers[-1]} asks {actor.name} for a change from a turn that may run again: "
+        "use send or request, give an idempotency key, or make the method read-only"
+    )
+    return Result(error=error_for(Code.FAILED_PRECONDITION, text, "APPLICATION"))

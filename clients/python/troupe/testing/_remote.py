@@ -15,7 +15,7 @@ from .._streams import AsyncService
 from .._sync import Client
 from .._worker import Worker
 from .._workflow_status import get_run
-from ..errors import InvalidArgumentError, TroupeError
+from ..errors import InvalidArgumentError, NotFoundError, TroupeError
 from ._durations import to_seconds
 from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, type_of
 from ._node import Node
@@ -23,6 +23,7 @@ from ._traffic import Tap, Traffic
 
 _SERVICE = "/troupe.actor.v1.VirtualActorService/"
 _LIST_TYPES = Rpc(_SERVICE + "ListTypes", pb.ListTypesResponse)
+_GET_RUN = Rpc(_SERVICE + "GetRun", pb.GetRunResponse)
 _DESCRIBE = Rpc(_SERVICE + "DescribeActor", pb.DescribeActorResponse)
 
 _POLL = 0.005
@@ -83,7 +84,8 @@ class _NodeRuntime:
         await self._stop_hosts()
         types = (await self._connection.call(_LIST_TYPES, pb.ListTypesRequest(), None)).types
         self._traffic.durable.update((each.name, each.durable) for each in types)
-        self._traffic.hosted = {name: each.declaration for worker in workers for name, each in worker._types.items()}
+        self._traffic.hosted = {name: each for worker in workers for name, each in worker._declarations().items()}
+        self._traffic.workflows.update(name for worker in workers for name in worker._workflows)
         self._traffic.durable.update((name, each.durable) for name, each in self._traffic.hosted.items())
         try:
             for worker in workers:
@@ -100,6 +102,8 @@ class _NodeRuntime:
             await self._connection.close()
 
     async def ask(self, call: actor_pb2.Call, timeout: float) -> str:
+        if self._traffic.is_run(call.actor):
+            self._traffic.involved.add(call.actor)
         return await _actors.ask(self._connection, call, timeout)
 
     async def tell(self, call: actor_pb2.Call) -> None:
@@ -122,12 +126,17 @@ class _NodeRuntime:
             changes = self._traffic.changes
             described = await asyncio.gather(*map(self._describe, filter(self._is_durable, self._traffic.involved)))
             quiet = [self._is_quiet(each, began) for each in described]
+            runs = [each.actor for each in described if self._traffic.is_run(each.actor)]
+            statuses = await asyncio.gather(*(self._follow_run(each) for each in runs))
+            quiet += [not _has_due_timer(each, began) for each in statuses]
+            quiet.append(sum(map(self._is_durable, self._traffic.involved)) == len(described))
             if all(quiet) and not self._traffic.busy() and changes == self._traffic.changes:
                 quiet_passes += 1
             else:
                 quiet_passes = 0
                 await asyncio.sleep(_POLL)
         self._traffic.involved = {each.actor for each in described if each.reminders or each.inbox.size}
+        self._traffic.involved.update(each.run.actor for each in statuses if each.run.status == pb.Run.RUNNING)
         waiting = [each for each in described if each.inbox.size and not each.inbox.failures]
         self._unhandled = [
             found for each in waiting if (found := self._traffic.unhandled(each.actor, each.inbox.last_error))
@@ -174,6 +183,16 @@ class _NodeRuntime:
     async def _describe(self, actor: str) -> pb.DescribeActorResponse:
         return await self._connection.call(_DESCRIBE, pb.DescribeActorRequest(actor=actor), None)
 
+    async def _follow_run(self, actor: str) -> pb.GetRunResponse:
+        """Adds the run's open steps and children to the involved actors."""
+        try:
+            found = await self._connection.call(_GET_RUN, pb.GetRunRequest(actor=actor, attempts=True), None)
+        except NotFoundError:
+            return pb.GetRunResponse()
+        self._traffic.involved.update(each.actor for each in found.steps)
+        self._traffic.involved.update(each.child for each in found.run.entries if each.child and not each.done_ms)
+        return found
+
     def _is_durable(self, actor: str) -> bool:
         return self._traffic.durable.get(type_of(actor), False)
 
@@ -184,3 +203,9 @@ class _NodeRuntime:
             self._traffic.forget_tells_to(actor.actor)
             return True
         return not actor.inbox.size and all(each.due_ms > now for each in actor.reminders)
+
+
+def _has_due_timer(found: pb.GetRunResponse, now: int) -> bool:
+    # A node may hold back a timer until the function can run.
+    can_run = found.run.status == pb.Run.RUNNING and not found.no_worker and not found.function_error
+    return can_run and any(0 < each.until_ms <= now and not each.done_ms for each in found.run.entries)

@@ -67,6 +67,10 @@ def message_id(actor: str, suffix: str) -> str:
     return f"{actor if _FITS_MESSAGE_ID.fullmatch(actor) else digest(actor)}#{suffix}"
 
 
+def step_id(run: str, position: str) -> str:
+    return f"{run if size(f'{run}/{position}') <= _MAX_ID_BYTES else digest(run)}/{position}"
+
+
 def check_limit(what: str, amount: int, limit: int) -> None:
     if amount > limit:
         raise refusal("TOO_LARGE", f"{what}: {amount}, and the limit is {limit}")
@@ -75,7 +79,7 @@ def check_limit(what: str, amount: int, limit: int) -> None:
 def check_declaration(declared: pb.HostRequest.Type, durable: Mapping[str, bool]) -> None:
     if not _TYPE.fullmatch(declared.name):
         problem = "a name of 1 to 100 characters from A-Z a-z 0-9 _ . -"
-    elif not 1 <= len(declared.methods) <= _MAX_METHODS or any(
+    elif not (declared.workflow_keep_ms or 1 <= len(declared.methods) <= _MAX_METHODS) or any(
         size(each.name) > _MAX_METHOD_BYTES for each in declared.methods
     ):
         problem = f"1 to {_MAX_METHODS} methods, with names of up to {_MAX_METHOD_BYTES} bytes"

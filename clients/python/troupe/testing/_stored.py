@@ -12,6 +12,7 @@ from ..errors import TroupeError
 from . import _rules
 from ._cron import next_tick
 from ._kit import Unhandled
+from ._run_machine import RunMachine
 
 _MAX_REMINDERS = 64
 _MAX_REMINDER_BYTES = 32 << 10
@@ -19,6 +20,7 @@ _MAX_DEAD_LETTERS = 1024
 _DEAD_LETTERS_FULL_PAUSE = 30_000
 _MAX_STALLS = 600
 _MAX_WAIT_FOR_METHOD = 3600_000
+_ENDLESS_RETRIES = pb.RetryPolicy(max_attempts=2**32 - 1)
 
 
 @dataclasses.dataclass
@@ -43,6 +45,12 @@ class Message:
     # Set if it is a request.
     request: pb.InvocationResult.Send | None = None
     is_outcome: bool = False
+    # It asks for a run's function to be replayed.
+    is_replay: bool = False
+    # It is a run's request to a step or a child. The next two are only for such a request.
+    is_step: bool = False
+    may_have_run: bool = False
+    withdrawn: bool = False
     # The reminder with which it is removed. A replayed tick has none.
     tick_of: str = ""
     failures: int = 0
@@ -62,13 +70,14 @@ class Message:
         if reason == "APPLICATION":
             self.booking = result.booking
         pause: float | None
-        if reason in ("HOST_UNAVAILABLE", "SUSPENDED"):
+        lacks_step = self.is_step and (reason == "UNKNOWN_MESSAGE" or result.undecodable)
+        if reason in ("HOST_UNAVAILABLE", "SUSPENDED") or lacks_step:
             pause, self.waits_for_worker = math.inf, True
         elif reason == "UNKNOWN_MESSAGE" and not self.request:
             pause, self.waits_for_worker = None if self.waits_for_worker else _MAX_WAIT_FOR_METHOD, True
         elif reason == "UNKNOWN_ACTOR":
             self.stalls += 1
-            pause = 1000 if self.stalls < _MAX_STALLS else None
+            pause = 1000 if self.stalls < _MAX_STALLS or self.is_replay else None
         elif result.retry_after:
             pause, self.failing_since = max(result.retry_after, 1 if result.booking else 100), None
         elif result.no_retry:
@@ -80,8 +89,10 @@ class Message:
             self.failing_since = now if self.failing_since is None else self.failing_since
             # A node learns the policy from the result of a turn.
             policy = pb.RetryPolicy() if reason == "UNKNOWN_MESSAGE" or result.undecodable else policy
+            policy = _ENDLESS_RETRIES if self.is_replay else policy
             pause = _rules.retry_pause(policy, self.failures, now - self.failing_since, result.invalid_result)
-        self.retry_at = now + (pause or 0)
+        # A withdrawn step is answered at once.
+        self.retry_at = 0 if self.withdrawn else now + (pause or 0)
         return pause is not None
 
     def outcome(self, result: Result) -> str:
@@ -140,11 +151,17 @@ class StoredActor:
         self.instance = 0
         self.idle_at = math.inf
         self.busy = asyncio.Lock()
+        # Not 0 if its type is a workflow: how long a finished run is kept.
+        self.keep = 0
+        self.run: RunMachine | None = None
+        self.replay_queued = False
 
     def next_timer(self) -> float:
         retry = self.inbox[0].retry_at if self.inbox else math.inf
         deadlines = (deadline for deadline, _ in self.requests.values())
-        return min(retry, self.idle_at, *deadlines, *(each.due for each in self.reminders.values()))
+        due = self.run.due if self.run else None
+        timer = math.inf if due is None else due
+        return min(retry, timer, self.idle_at, *deadlines, *(each.due for each in self.reminders.values()))
 
     def commit(self, turn: pb.InvocationResult.Turn, schema_version: int, now: int) -> None:
         """Changes nothing if it raises."""

@@ -8,7 +8,7 @@ from .._host import HostStream
 from .._proto import host_pb2 as pb
 from ..errors import TroupeError
 from . import _rules
-from ._kit import Sent, Unhandled, sent_by, type_of
+from ._kit import Sent, Unhandled, parse, sent_by, type_of
 
 # Nothing reports a tell that is lost.
 _MAX_DELAY = 5.0
@@ -18,6 +18,7 @@ class Traffic:
     def __init__(self) -> None:
         self.durable: dict[str, bool] = {}
         self.hosted: dict[str, pb.HostRequest.Type] = {}
+        self.workflows: set[str] = set()
         # Grows with each invocation and result.
         self.changes = 0
         # The actors that may have queued messages or reminders.
@@ -59,6 +60,19 @@ class Traffic:
                 return Unhandled.of(actor, sender, target, method)
         return Unhandled(actor, error)
 
+    def is_run(self, actor: str) -> bool:
+        return type_of(actor) in self.workflows
+
+    def on_invocation(self, invocation: pb.Invocation) -> None:
+        self.involved.add(invocation.actor)
+        self.changes += 1
+        # Only the node knows the actors of a run's steps.
+        for turn in invocation.turns:
+            if self.is_run(turn.sender):
+                request = Sent(turn.sender, "request", invocation.actor, turn.method, parse(turn.json))
+                self.sent[f"request {turn.message_id}"] = [request]
+                self.involved.add(turn.sender)
+
     def on_result(self, actor: str, turn: pb.Invocation.Turn, result: pb.InvocationResult.Turn) -> bool:
         """Returns whether the node will accept the turn."""
         self.forget_tell(actor, turn.method, turn.json)
@@ -98,8 +112,7 @@ class Tap:
                 self._running = {key: each for key, each in self._running.items() if each[0].instance != instance}
             for invocation in response.invocations:
                 self._running[invocation.id] = invocation, list(invocation.turns)
-                self._traffic.involved.add(invocation.actor)
-                self._traffic.changes += 1
+                self._traffic.on_invocation(invocation)
             yield response
 
     def send(self, request: pb.HostRequest) -> None:

@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING, Any, Generic
 from .._encoding import Duration
 from .._management import S
 from .._proto import virtual_pb2 as pb
+from .._run_messages import cancel_argument, retry_argument, signal_argument, start_argument
 from .._shapes import shape_of
-from .._workflow_runs import signal_argument, start_argument
 from .._workflow_status import WorkflowStatus, read_result, read_status, why_unfinished
 from ..errors import DeadlineExceededError
 from ._durations import to_seconds
@@ -27,13 +27,17 @@ class KitRun(Generic[S]):
         """As a client's start."""
         self._kit.ask(self._name, "start", start_argument(input))
 
-    def signal(self, name: str, value: Any = None, *, idempotency_key: str = "") -> None:
+    def signal(self, name: str, value: Any = True, *, idempotency_key: str = "") -> bool:
         """As a client's signal."""
-        self._kit.tell(self._name, "signal", signal_argument(name, value), idempotency_key=idempotency_key)
+        return bool(self._kit.ask(self._name, "signal", signal_argument(name, value), idempotency_key=idempotency_key))
 
-    def cancel(self) -> None:
+    def cancel(self, *, withdraw: bool = False) -> bool:
         """As a client's cancel."""
-        self._kit.tell(self._name, "cancel")
+        return bool(self._kit.ask(self._name, "cancel", cancel_argument(withdraw)))
+
+    def retry(self, from_entry: int | None = None) -> None:
+        """As a client's retry. Only a NodeKit supports it."""
+        self._kit.ask(self._name, "retry", retry_argument(from_entry))
 
     def status(self) -> WorkflowStatus[S]:
         """As a client's status."""

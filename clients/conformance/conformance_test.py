@@ -15,6 +15,7 @@ MODULES = ["store_scenarios", "batch_scenarios", "transaction_scenarios", "listi
            "credential_scenarios", "fault_scenarios", "waiting_scenarios", "balancer_scenarios", "job_scenarios",
            "consumer_scenarios", "cluster_scenarios", "bad_job_scenarios", "reminder_scenarios", "value_scenarios",
            "delivery_scenarios", "routing_scenarios", "workflow_scenarios", "workflow_limit_scenarios",
+           "workflow_cancel_scenarios", "workflow_parallel_scenarios", "workflow_failure_scenarios",
            "throttle_scenarios", "feed_scenarios", "copy_scenarios"]
 
 

@@ -1,4 +1,4 @@
-"""Workflows: steps, signals, timers and cancellation, and what other languages may rely on."""
+"""Workflows: steps, signals and timers, and what other languages may rely on."""
 
 import hashlib
 import json
@@ -11,11 +11,12 @@ import scripted_node
 from job_scenarios import HOUR_MS, JobScenario
 from sdk_driver import Command, Driver, Fields
 from sdk_profile import PYTHON, needs, slow
-from workflow_scripts import Instruction, call, fan, restart, signal, sleep
+from workflow_scripts import Instruction, call, detach, fan, keep, log, progress, restart, signal, sleep, spawn
 
 from troupe.actor.v1 import virtual_pb2
 
 QUICK_RETRIES = {"initial_backoff_ms": 10, "max_backoff_ms": 50}
+ENDLESS_RETRIES = {**QUICK_RETRIES, "max_duration_ms": HOUR_MS}
 REFUSED = "FAILED_PRECONDITION"
 
 
@@ -23,6 +24,11 @@ def tags(worker: Command) -> list[str]:
     """The steps that a worker has started. This closes the worker, so that all its events have arrived."""
     worker.close()
     return [event["tag"] for event in worker.events_so_far()]
+
+
+def codes(outputs: list[Any]) -> list[Any]:
+    """Reduces the failures among a run's outputs to their codes."""
+    return [each["code"] if isinstance(each, dict) and "code" in each else each for each in outputs]
 
 
 @needs("workflows")
@@ -36,11 +42,11 @@ class WorkflowScenario(JobScenario):
     def start(self, *do: Instruction, run: str = "a", **script: Any) -> None:
         self.flow("start", run, input={"do": list(do), **script}).result()
 
-    def signal(self, name: str, value: Any, run: str = "a") -> None:
-        self.flow("signal", run, name=name, value=value).result()
+    def signal(self, name: str, value: Any, run: str = "a") -> bool:
+        return bool(self.flow("signal", run, name=name, value=value).result()["accepted"])
 
-    def cancel(self, run: str = "a") -> None:
-        self.flow("cancel", run).result()
+    def cancel(self, run: str = "a", **options: bool) -> bool:
+        return bool(self.flow("cancel", run, **options).result()["accepted"])
 
     def result(self, run: str = "a") -> Any:
         return self.flow("result", run).result()["result"]
@@ -48,9 +54,22 @@ class WorkflowScenario(JobScenario):
     def status(self, run: str = "a") -> Fields:
         return self.flow("status", run).result()
 
-    def state(self, run: str = "a") -> Fields:
-        """The stored JSON, once the run has handled its queued messages."""
-        return self.call("wait_idle", run)["state"]
+    def inspect(self, run: str = "a") -> virtual_pb2.GetRunResponse:
+        request = virtual_pb2.GetRunRequest(actor=self.actor(run), attempts=True)
+        return self._inspection().GetRun(request, timeout=node.DEADLINE)
+
+    def await_entries(self, count: int, run: str = "a") -> None:
+        node.wait_until(f"{run} has made {count} entries", lambda: len(self.inspect(run).run.entries) >= count)
+
+    def await_function_error(self, text: str, run: str = "a") -> None:
+        node.wait_until(f"the error of {run} has {text!r}", lambda: text in self.inspect(run).function_error)
+
+    def await_step_error(self, text: str = "", run: str = "a") -> virtual_pb2.GetRunResponse.Step:
+        return node.wait_until(f"the error of a step of {run} has {text!r}", lambda: next(
+            (step for step in self.inspect(run).steps if step.error and text in step.error), None))
+
+    def await_time(self, time_ms: int) -> None:
+        node.wait_until("the deadline has passed", lambda: time.time() * 1000 > time_ms)
 
     def await_wait(self, kind: str, run: str = "a") -> None:
         node.wait_until(f"{run} waits for a {kind}",
@@ -89,16 +108,49 @@ class WorkflowTest(WorkflowScenario):
         self.host_flow(self.peer)
         for name, value in (("x", 0), ("y", {"é": [None]}), ("x", False)):
             self.signal(name, value)
-        self.assertEqual(self.state()["status"], "pending")
+        self.assertEqual(self.status()["status"], "pending")
         self.start(signal("y"), signal("x"), signal("x"))
         self.assertEqual(json.dumps(self.result()), json.dumps([{"é": [None]}, 0, False]))
         self.signal("x", 1)
-        self.assertEqual((self.state().list("signals"), self.dead_letters("a")), ([], []))
+        self.assertEqual((list(self.inspect().run.unread_signals), self.dead_letters("a")), ([], []))
+
+    def test_the_sender_learns_that_a_signal_was_dropped(self) -> None:
+        """signal_dropped_silently"""
+        self.host_flow(self.peer)
+        self.assertTrue(self.signal("x", 1))
+        self.start(signal("x"))
+        self.assertEqual(self.result(), [1])
+        self.assertFalse(self.signal("x", 2))
+
+    def test_a_signal_without_a_value_is_true_and_null_is_refused(self) -> None:
+        """bare_signal_is_timeout"""
+        self.host_flow(self.peer)
+        self.start(signal("approve", timeout_ms=HOUR_MS))
+        self.assert_fails(self.flow("signal", name="approve", value=None), "INVALID_ARGUMENT")
+        self.flow("signal", name="approve").result()
+        self.assertIs(self.result()[0], True)
+
+    def test_a_signal_is_in_time_by_when_the_cluster_accepted_it(self) -> None:
+        """timely_signal_lost and late_signal_accepted"""
+        worker = self.host_flow(self.peer)
+        self.start({"op": "collect", "name": "bid", "within_ms": 3000})
+        self.await_wait("signal")
+        worker.close()
+        for bid in (1, 2, 3):
+            self.signal("bid", bid)
+        run = self.inspect().run
+        deadline_ms = run.entries[0].until_ms
+        # On a busy machine, the last of these bids may be late too.
+        timely = [1, 2, 3] if time.time() * 1000 < deadline_ms else None
+        self.await_time(deadline_ms + 100)
+        self.signal("bid", 4)
+        self.host_flow(self.peer)
+        self.assertIn(self.result()[0], [timely] if timely else [[], [1], [1, 2], [1, 2, 3]])
 
     def test_a_signal_that_comes_after_its_timeout_goes_to_the_next_wait(self) -> None:
         self.host_flow(self.peer)
         self.start(signal("x", timeout_ms=50), signal("x", timeout_ms=HOUR_MS))
-        node.wait_until("the first wait has ended", lambda: len(self.status()["log"]) == 2)
+        node.wait_until("the first wait has ended", lambda: len(self.status().list("log")) == 2)
         self.signal("x", "late")
         self.assertEqual(self.result(), [None, "late"])
 
@@ -107,28 +159,45 @@ class WorkflowTest(WorkflowScenario):
         now = {"op": "time"}
         self.start(now, sleep(100), now, call("step"), now)
         began, slept, _, called = self.result()
-        state = self.state()
-        self.assertEqual([began, slept, called], [state["started_ms"], *(entry["done_ms"] for entry in state["log"])])
-        self.assertGreaterEqual(slept, began + 100)
+        run = self.inspect().run
+        self.assertEqual([began, slept, called], [run.started_ms, *(entry.done_ms for entry in run.entries)])
+        self.assertEqual(slept, began + 100)
 
     def test_a_result_needs_no_worker_and_fails_for_an_unknown_or_unfinished_run(self) -> None:
         worker = self.host_flow(self.peer)
         self.start(run="done")
         self.start(signal("x"))
+        self.result("done")
         worker.close()
         self.assertEqual(self.result("done"), [])
         self.assert_fails(self.flow("result", "unknown"), "NOT_FOUND")
         self.assert_fails(self.flow("result", timeout_ms=200), "DEADLINE_EXCEEDED")
 
+    def test_a_start_needs_no_free_worker(self) -> None:
+        """start_waits_for_steps"""
+        worker = self.host_flow(self.peer, concurrency=2)
+        self.block()
+        self.start(fan(4, "slow", hold=self.name))
+        for _ in range(2):
+            worker.event()
+        self.start(call("step"), run="while-busy")
+        self.unblock()
+        self.assertEqual((self.result(), self.result("while-busy")), ([["slow"] * 4], ["step"]))
+        worker.close()
+        self.start(call("step"), run="without-worker")
+        self.assertEqual(self.status("without-worker")["status"], "running")
+        self.host_flow(self.peer)
+        self.assertEqual(self.result("without-worker"), ["step"])
+
     def test_a_step_is_retried_with_its_message_id_while_its_run_takes_signals(self) -> None:
-        worker = self.host_flow(self.peer, retry={**QUICK_RETRIES, "max_duration_ms": HOUR_MS})
+        worker = self.host_flow(self.peer, retry=ENDLESS_RETRIES)
         self.block()
         self.start(call("step", outage=self.name), signal("x"))
         attempts = [worker.event() for _ in range(3)]
         self.assertEqual([(each["attempt"], each["id"]) for each in attempts],
                          [(attempt, attempts[0]["id"]) for attempt in (1, 2, 3)])
         self.signal("x", 1)
-        self.assertEqual(self.state()["signals"], [{"name": "x", "value": 1}])
+        self.assertEqual([each.name for each in self.inspect().run.unread_signals], ["x"])
         self.unblock()
         self.assertEqual(self.result(), ["step", 1])
 
@@ -146,25 +215,54 @@ class WorkflowTest(WorkflowScenario):
         self.start({"op": "fail"})
         self.assert_ends("failed", REFUSED, "refused")
 
-    def test_the_outcome_of_a_step_that_outlasts_its_run_is_dropped(self) -> None:
+    def test_a_run_waits_for_a_forgotten_step_and_fails_with_its_error(self) -> None:
+        """unawaited_step_hides_error"""
         worker = self.host_flow(self.peer)
         self.block()
-        self.start({**call("slow", hold=self.name), "op": "spawn"}, call("quick"))
+        self.start(spawn("charge", hold=self.name, fail=True))
+        self.start(spawn("charge", fail=True), restart(call("never")), run="restarting")
+        self.assert_ends("failed", REFUSED, "refused", run="restarting")
+        self.assertEqual(self.status()["status"], "running")
+        self.unblock()
+        self.assert_ends("failed", REFUSED, "refused")
+        self.assertEqual(tags(worker), ["charge"] * 2)
+
+    def test_a_detached_step_outlasts_its_run_and_cannot_fail_it(self) -> None:
+        worker = self.host_flow(self.peer)
+        self.block()
+        self.start(keep("h", call("slow", hold=self.name, fail=True)), detach("h"), call("quick"))
         self.assertEqual(self.result(), ["quick"])
         self.await_step(worker, "started", "slow")
-        finished = self.state()
         self.unblock()
-        node.wait_until("the outcome has arrived", lambda: not self.describe("a").open_requests)
-        self.assertEqual((self.state(), self.dead_letters("a")), (finished, []))
+        node.wait_until("the outcome has arrived", lambda: self.inspect().run.entries[0].done_ms)
+        self.assertEqual((self.result(), self.dead_letters("a")), (["quick"], []))
+
+    def test_the_status_shows_the_progress_and_a_replay_knows_that_it_repeats_itself(self) -> None:
+        old = self.host_flow(self.peer)
+        self.start(log("first"), progress(1), call("step"), log("second"), progress({"é": 2}), signal("x"),
+                   log("third"), progress("done"))
+        self.await_wait("signal")
+        self.assertEqual(self.status()["progress"], {"é": 2})
+        old.close()
+        new = self.host_flow(self.peer)
+        self.signal("x", 1)
+        self.assertEqual((self.result(), self.status()["progress"]), (["step", 1], "done"))
+        new.close()
+        before, after = ([(event["tag"], bool(event["replaying"])) for event in worker.events_so_far()
+                          if event["step"] == "logged"] for worker in (old, new))
+        self.assertEqual(before, [("first", False), ("second", False)])
+        self.assertEqual(after, [("first", True), ("second", True), ("third", False)])
 
     def test_a_finally_block_calls_nothing_while_the_run_is_suspended(self) -> None:
         worker = self.host_flow(self.peer)
         self.start(call("step"), signal("x"), **{"finally": [call("finally")]})
         self.await_wait("signal")
-        self.assertEqual([entry["kind"] for entry in self.state()["log"]], ["call", "signal"])
+        # The worker drops the suspended function.
+        self.assertEqual(tags(worker), ["step"])
+        self.assertEqual([entry["kind"] for entry in self.status()["log"]], ["call", "signal"])
+        worker = self.host_flow(self.peer)
         self.signal("x", 1)
-        self.assertEqual(self.result(), ["step", 1])
-        self.assertEqual(tags(worker), ["step", "finally"])
+        self.assertEqual((self.result(), tags(worker)), (["step", 1], ["finally"]))
 
     def test_a_restart_empties_the_log_and_keeps_unread_signals(self) -> None:
         worker = self.host_flow(self.peer)
@@ -173,11 +271,20 @@ class WorkflowTest(WorkflowScenario):
         self.signal("kept", 2)
         self.signal("go", 1)
         self.assertEqual(self.result(), ["new", 2])
-        state = self.state()
-        self.assertEqual((state["epoch"], len(state["log"]), state["first_input"]), (1, 2, {"do": script}))
+        run = self.inspect().run
+        self.assertEqual((run.epoch, len(run.entries)), (1, 2))
         self.start(*script)
         self.assertNotEqual(worker.event()["id"], worker.event()["id"])
         self.assertEqual(tags(worker), [])
+
+    def test_a_restart_keeps_the_signal_of_a_wait_that_was_not_awaited(self) -> None:
+        """restart_loses_signal"""
+        self.host_flow(self.peer)
+        self.start(keep("h", signal("x")), signal("go"), restart(signal("x"), signal("x")))
+        self.await_entries(2)
+        for name, value in (("x", 1), ("x", 2), ("go", 0)):
+            self.signal(name, value)
+        self.assertEqual(self.result(), [1, 2])
 
     def test_a_finished_run_and_signals_without_a_run_are_deleted_after_keep(self) -> None:
         self.host_flow(self.peer, keep_ms=200)
@@ -202,138 +309,46 @@ class WorkflowTest(WorkflowScenario):
         self.assertEqual((second.event()["id"], tags(second)), (held["id"], []))
 
 
-class WorkflowCancellationTest(WorkflowScenario):
-    def test_it_ends_a_wait_or_a_sleep_and_is_raised_once(self) -> None:
-        worker = self.host_flow(self.peer)
-        for wait in (signal("x"), sleep(HOUR_MS)):
-            run = wait["op"]
-            self.start(wait, call("never"), undo=[call("undo"), signal("end"), call("undone")], run=run)
-            self.cancel(run)
-            self.await_step(worker, "started", "undo")
-            self.cancel(run)
-            self.signal("end", 1, run)
-            self.assert_ends("cancelled", "CANCELLED", run=run)
-            self.assertEqual(worker.event()["tag"], "undone")
-            self.assertEqual(self.state(run)["log"][0]["error"]["code"], "CANCELLED")
+class WorkflowStarterTest(WorkflowScenario):
+    def test_an_actor_starts_a_run_once(self) -> None:
+        worker, starter = self.host_flow(self.peer), self.name + "-starter"
+        self.open(self.peer, "host", type=starter, durable=True, schema_version=1, stall=False)
+        for tag in ("step", "step", "other"):
+            arg = {"type": self.name, "run": "a", "input": {"do": [call(tag)]}}
+            self.sdk.call("ask", actor=f"{starter}:1", method="launch", arg=arg)
+        [letter] = node.wait_until("the start with another input is refused", lambda: self.dead_letters("a"))
+        self.assertIn("another input", letter.error)
+        self.assertEqual((self.result(), tags(worker)), (["step"], ["step"]))
 
-    def test_the_error_of_a_step_in_flight_takes_its_place(self) -> None:
-        worker = self.host_flow(self.peer)
-        self.block()
-        self.start(call("held", hold=self.name, fail=True), undo=[call("undo"), sleep(1), call("undone")])
-        self.await_step(worker, "started", "held")
-        self.cancel()
-        self.assertIn("cancel", self.state())
-        self.unblock()
-        self.assert_ends("failed", REFUSED, "refused")
-        self.assertEqual([worker.event()["tag"] for _ in range(2)], ["undo", "undone"])
-
-    def test_a_step_in_flight_ends_first_and_the_function_may_recover(self) -> None:
-        worker = self.host_flow(self.peer)
-        self.block()
-        self.start(call("held", hold=self.name), call("never"), undo=[call("undo")], recover=True)
-        self.await_step(worker, "started", "held")
-        self.cancel()
-        state = self.state()
-        self.assertEqual((state["status"], len(state["log"])), ("running", 1))
-        self.unblock()
-        held, error, undo = self.result()
-        self.assertEqual((held, error["code"], undo), ("held", "CANCELLED", "undo"))
-        self.assertEqual((self.status()["status"], tags(worker)), ("completed", ["undo"]))
-
-    def test_it_does_nothing_before_the_start_or_after_the_end(self) -> None:
+    @needs("feed")
+    def test_a_feed_starts_a_run_for_each_subject(self) -> None:
         self.host_flow(self.peer)
-        self.cancel()
-        self.call("wait_idle", "a")
-        self.start(call("step"))
-        self.assertEqual(self.result(), ["step"])
-        self.cancel()
-        self.assertEqual(self.state()["status"], "completed")
-
-    def test_skipping_a_step_that_keeps_failing_raises_aborted(self) -> None:
-        worker = self.host_flow(self.peer, retry={"initial_backoff_ms": HOUR_MS, "max_backoff_ms": HOUR_MS})
-        self.block()
-        self.start(call("stuck", outage=self.name), undo=[call("undo")])
-        step, stub = worker.event()["actor"], self._inspection()
-        node.wait_until("the step has failed", lambda: self.sdk.call("status", actor=step)["attempt"] == 2)
-        inbox = stub.DescribeActor(virtual_pb2.DescribeActorRequest(actor=step), timeout=node.DEADLINE).inbox
-        stub.ReplayDeadLetters(virtual_pb2.ReplayDeadLettersRequest(actor=step, skip=inbox.first_number),
-                               timeout=node.DEADLINE)
-        self.assert_ends("failed", "ABORTED")
-        self.assertEqual(tags(worker), ["undo"])
-
-    def test_deleting_a_run_compensates_nothing_and_frees_its_id(self) -> None:
-        worker = self.host_flow(self.peer)
-        self.block()
-        self.start(call("old", hold=self.name), undo=[call("undo")])
-        old = worker.event()
-        self.assertTrue(self.call("actor_delete", "a")["deleted"])
-        self.start(call("new", hold=self.name))
-        self.assertNotEqual(worker.event()["id"], old["id"])
-        self.unblock()
-        self.assertEqual((self.result(), tags(worker)), (["new"], []))
+        self.sdk.call("topic_create", topic=self.name, max_messages=100)
+        self.assertTrue(self.sdk.call("feed", topic=self.name, consumer="c", to=self.name)["created"])
+        records = [{"subject": run, "data": json.dumps({"do": [call(run)]}).encode()} for run in "ab"]
+        self.sdk.call("append", topic=self.name, messages=records)
+        for run in "ab":
+            node.wait_until(f"{run} has started", lambda run=run: "ok" in self.flow("status", run).outcome())
+            self.assertEqual(self.result(run), [run])
 
 
 class WorkflowContractTest(WorkflowScenario):
-    """docs/internals/workflows.md is what the other SDKs, the CLI and the console read."""
+    """What docs/internals/workflows.md promises to programs in other languages."""
 
-    def test_a_client_that_knows_no_workflows_calls_the_methods_and_reads_the_state(self) -> None:
+    def test_a_client_that_knows_no_workflows_sends_the_messages(self) -> None:
         worker = self.host_flow(self.peer)
-        script = {"do": [call("paid"), {"op": "changed", "name": "new"}, signal("none", timeout_ms=1), sleep(1),
-                         signal("approve", timeout_ms=HOUR_MS)]}
-        before_ms = int(time.time() * 1000)
-        self.tell("a", "signal", {"name": "unread", "value": [1]})
-        self.assertEqual(self.pick(self.state(), "workflow", "status", "signals"),
-                         {"workflow": 1, "status": "pending", "signals": [{"name": "unread", "value": [1]}]})
-        self.ask("a", "start", arg={"input": script})
-        node.wait_until("it waits for the approval", lambda: len(self.state()["log"]) == 5)
-
-        state = self.state()
-        started_ms, log = state["started_ms"], state["log"]
-        done = [entry["done_ms"] for entry in log]
-        self.assertEqual(state, {
-            "workflow": 1, "status": "running", "input": script, "started_ms": started_ms, "epoch": 0,
-            "signals": [{"name": "unread", "value": [1]}],
-            "log": [{"kind": "call", "name": f"{self.name}-steps.act", "done_ms": done[0], "result": "paid"},
-                    {**log[1], "kind": "changed", "name": "new"},
-                    {"kind": "signal", "name": "none", "until_ms": log[2]["until_ms"], "done_ms": done[2],
-                     "timed_out": True},
-                    {"kind": "sleep", "until_ms": log[3]["until_ms"], "done_ms": done[3]},
-                    {"kind": "signal", "name": "approve", "until_ms": log[4]["until_ms"]}]})
-        times = [before_ms, started_ms, done[0], log[2]["until_ms"], done[2], log[3]["until_ms"], done[3],
-                 log[4]["until_ms"] - HOUR_MS, time.time() * 1000]
-        self.assertEqual(times, sorted(times))
-        self.assertEqual([(each.name, each.due_ms) for each in self.describe("a").reminders],
-                         [("wake", log[4]["until_ms"])])
+        self.assertIs(self.ask("a", "cancel"), False)
+        self.ask("a", "start", arg={"input": {"do": [call("paid"), signal("approve")]}})
+        self.assertIs(self.ask("a", "signal", arg={"name": "approve"}), True)
+        self.assertEqual(self.result(), ["paid", True])
+        self.assertIs(self.ask("a", "signal", arg={"name": "approve"}), False)
         step = worker.event()["actor"]
-        self.assertEqual(step, f"{self.name}-steps:{self.name}:a/{started_ms}.0.0")
+        self.assertEqual(step, f"{self.name}-steps:{self.name}:a/{self.inspect().run.started_ms}.0.0")
         self.assertIsNone(self.sdk.call("wait_idle", actor=step)["state"])
-
-        self.tell("a", "signal", {"name": "approve", "value": "yes"})
-        state = self.state()
-        self.assertEqual(self.pick(state, "status", "result", "error"),
-                         {"status": "completed", "result": ["paid", True, None, "yes"]})
-        self.assertEqual(state["log"][4], {**log[4], "done_ms": state["ended_ms"], "result": "yes"})
-        self.assertEqual([(each.name, each.due_ms) for each in self.describe("a").reminders],
-                         [("expire", state["ended_ms"] + 30 * 24 * HOUR_MS)])
-
-    def test_the_state_of_a_failed_and_of_a_cancelled_run(self) -> None:
-        self.host_flow(self.peer)
-        self.start(call("step", fail=True))
-        self.assert_ends("failed", REFUSED, "refused")
-        state = self.state()
-        for error in (state["error"], state["log"][0]["error"]):
-            self.assertEqual(error, {"code": REFUSED, "message": error["message"]})
-        self.assertNotIn("result", state)
-
-        self.start(signal("x"), run="b")
-        self.call("tell", "b", method="cancel")
-        state = self.state("b")
-        self.assertEqual((state["status"], state["error"]["code"]), ("cancelled", "CANCELLED"))
-        self.assertIsInstance(state["cancel"], dict)
 
     def test_clients_cannot_call_the_internal_methods(self) -> None:
         self.host_flow(self.peer)
-        for method in ("step_done", "wake", "expire"):
+        for method in ("step_done", "wake", "expire", "replay"):
             self.assert_fails(self.send("ask", "a", method=method), "UNIMPLEMENTED", reason="UNKNOWN_MESSAGE")
 
     def test_the_steps_of_a_run_with_a_long_id_are_named_by_its_hash(self) -> None:
@@ -341,7 +356,7 @@ class WorkflowContractTest(WorkflowScenario):
         self.start(call("step"), run=run)
         self.assertEqual(self.result(run), ["step"])
         digest = hashlib.sha256(self.actor(run).encode()).hexdigest()[:32]
-        self.assertEqual(worker.event()["actor"], f"{self.name}-steps:{digest}/{self.state(run)['started_ms']}.0.0")
+        self.assertEqual(worker.event()["actor"], f"{self.name}-steps:{digest}/{self.inspect(run).run.started_ms}.0.0")
 
     def test_python_and_this_sdk_signal_and_read_the_runs_of_each_other(self) -> None:
         python = self.cluster.driver(2, PYTHON)
@@ -378,7 +393,3 @@ class WorkflowContractTest(WorkflowScenario):
         self.assertEqual(driver.call("flow_result", type=self.name, run="a")["result"], "done")
         self.assertGreater(time.monotonic() - began, 0.05)
         self.assertEqual([request.wait_ms > 0 for request in scripted.requests], [True] * (polls + 1))
-
-    @staticmethod
-    def pick(state: Fields, *names: str) -> dict[str, Any]:
-        return {name: state[name] for name in names if name in state}

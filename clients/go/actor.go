@@ -52,11 +52,18 @@ func (c *Client) Ask(ctx context.Context, actor, method string, arg, reply any, 
 
 // Tell returns once the message is in the actor's mailbox. That of a durable actor is replicated.
 func (c *Client) Tell(ctx context.Context, actor, method string, arg any, options ...CallOption) error {
-	return c.callActor(ctx, actor, method, arg, options,
-		func(ctx context.Context, stub actorv1.ActorServiceClient, call *actorv1.Call) error {
-			_, err := stub.Tell(ctx, call)
+	_, err := c.tell(ctx, actor, method, arg, options)
+	return err
+}
+
+func (c *Client) tell(ctx context.Context, actor, method string, arg any,
+	options []CallOption) (accepted *actorv1.Accepted, err error) {
+	err = c.callActor(ctx, actor, method, arg, options,
+		func(ctx context.Context, stub actorv1.ActorServiceClient, call *actorv1.Call) (err error) {
+			accepted, err = stub.Tell(ctx, call)
 			return err
 		})
+	return accepted, err
 }
 
 func (c *Client) callActor(ctx context.Context, actor, method string, arg any, options []CallOption,

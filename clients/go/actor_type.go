@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/failures"
 )
 
 const maxInboxCapacity = 1024
@@ -106,7 +107,7 @@ func Handle[S, Arg, Reply any](t *ActorType[S], method string,
 		if err := decodeJSON("argument", text, &arg); err != nil {
 			// A queued message has no caller that would see this.
 			turn.scope.logger().Error("troupe: the argument does not fit the handler", "error", err)
-			return "", undecodableError{fmt.Errorf("the argument of %q does not fit a %T: %v", method, arg, err)}
+			return "", &failures.Undecodable{Reason: fmt.Sprintf("the argument of %q does not fit a %T: %v", method, arg, err)}
 		}
 		reply, err := handler(ctx, turn, arg)
 		if _, none := any(reply).(None); none || err != nil {

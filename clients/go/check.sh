@@ -23,8 +23,8 @@ go vet ./...
 go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 ./...
 command -v "${TROUPE_NODE:-troupe-node}" >/dev/null || echo 'without TROUPE_NODE, no test uses a real node' >&2
 go test . ./workflow
-# Go does not notice a new node or new cron cases.
-go test -count=1 ./troupetest ./internal/cron
+# Go does not notice a new node or new shared cases.
+go test -count=1 ./troupetest ./internal/cron ./internal/memrun
 
 # A repository of its own, so that uncommitted changes are checked too.
 repository=$target/repository
@@ -60,4 +60,4 @@ go build -o "$target/" ./driver ./example
 test -s tally/tally_test.go
 test -s shop/shop_test.go
 go test ./tally ./shop
-echo '{"lacks": ["await_check", "unary_fallback"]}' >"$target/driver.json"
+echo '{"lacks": ["await_check", "branches", "unary_fallback"]}' >"$target/driver.json"

@@ -58,6 +58,10 @@ type Error struct {
 	OutcomeUnknown bool
 	// Key is the state of a key that does not meet a condition.
 	Key *KeyState
+	// Type is the class of a step's or a run's error, such as "CardDeclined". A step may set it; see ErrorType.
+	Type string
+	// MayHaveRun is false in a step's error only if no attempt of the step has begun.
+	MayHaveRun bool
 
 	cause       error
 	progress    progress

@@ -55,9 +55,6 @@ func (e *DoNotRetryError) Error() string { return fmt.Sprint(e.Cause) }
 // Unwrap returns the cause.
 func (e *DoNotRetryError) Unwrap() error { return e.Cause }
 
-// undecodableError says that the argument does not fit this worker's handler. It may fit another's.
-type undecodableError struct{ error }
-
 // invalidResultError says that the handler has succeeded, but what it has produced cannot be committed.
 type invalidResultError struct{ error }
 
@@ -78,7 +75,8 @@ type handlerFailure struct {
 	undecodable   bool
 	invalidResult bool
 	booking       string
-	unusableState bool
+	errorType     string
+	mismatch      bool
 }
 
 func failureOf(err error) *handlerFailure {
@@ -86,7 +84,8 @@ func failureOf(err error) *handlerFailure {
 	if err == nil {
 		return nil
 	}
-	failure := &handlerFailure{code: int32(codes.Unknown), message: err.Error()}
+	failure := &handlerFailure{code: int32(codes.Unknown), message: err.Error(), errorType: ErrorType(err)}
+	_, failure.mismatch = err.(*failures.Mismatch)
 	if invalid, is := err.(invalidResultError); is {
 		failure.invalidResult, err = true, invalid.error
 	}
@@ -96,16 +95,13 @@ func failureOf(err error) *handlerFailure {
 			err = final.Cause
 		}
 	}
-	if _, failure.undecodable = err.(undecodableError); failure.undecodable {
-		failure.code = int32(codes.InvalidArgument)
+	if _, failure.undecodable = err.(*failures.Undecodable); failure.undecodable {
+		failure.code, failure.errorType = int32(codes.InvalidArgument), ""
 	} else if later := (*RetryLaterError)(nil); !failure.noRetry && errors.As(err, &later) {
 		failure.code, failure.retryAfterMs = int32(codes.Unavailable), max(1, millis32(min(later.Delay, time.Hour)))
 		if throttled := (*throttledError)(nil); errors.As(err, &throttled) {
 			failure.message, failure.booking = throttled.Error(), string(throttled.booking)
 		}
-	} else if _, failure.unusableState = err.(*failures.UnusableState); failure.unusableState {
-		// Only the first turn of an invocation can report the state, so a later turn asks to come again.
-		failure.code, failure.retryAfterMs = int32(codes.Unavailable), 1
 	} else if e := (*Error)(nil); errors.As(err, &e) && e.Code != codes.OK {
 		failure.code = int32(e.Code)
 		if err == error(e) {
@@ -119,7 +115,7 @@ func failureOf(err error) *handlerFailure {
 
 // publicMessageOf gives what a caller without the inspect permission may see. It is empty if the handler chose no text.
 func publicMessageOf(err error) string {
-	if _, undecodable := err.(undecodableError); undecodable {
+	if _, undecodable := err.(*failures.Undecodable); undecodable {
 		return err.Error() // It is about the caller's own argument.
 	}
 	if throttled := (*throttledError)(nil); errors.As(err, &throttled) {

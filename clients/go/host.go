@@ -25,7 +25,7 @@ const (
 	turnDeadlineMargin = 2 * time.Second
 )
 
-// Hostable is an *ActorType with any state.
+// Hostable is an *ActorType with any state, or a workflow with its function.
 type Hostable interface {
 	declaration() (*actorv1.HostRequest_Type, error)
 	newInstance() instance
@@ -210,6 +210,7 @@ func (h *actorHost) leave(target *hostedInstance) {
 	if target.users.Add(-1) > 0 {
 		return
 	}
+	target.close()
 	if hook := target.passivation(target.actor); hook != nil {
 		h.hooks.start(target.actor, hook)
 	}

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
-	"troupe.invalid/troupe.git/clients/go/internal/failures"
 	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
 )
 
@@ -103,28 +102,6 @@ func (s stepper) add(method string, run func(context.Context) error) {
 		*turn.State++
 		return *turn.State, run(ctx)
 	})
-}
-
-func TestOnlyAFirstTurnReportsAnUnusableState(t *testing.T) {
-	c, streams := fakeHost(t)
-	s := newStepper(t)
-	s.add("unusable", func(context.Context) error { return &failures.UnusableState{Reason: "other code"} })
-	must(c.Host(t.Context(), s))
-	h := next(t, streams)
-	h.invoke(1, 1, turnOf("unusable"), turnOf("quick"))
-	if got := h.wholeResult(t); got.StateError != "other code" || len(got.Turns) != 0 {
-		t.Fatal(got)
-	}
-	var got *actorv1.InvocationResult
-	for len(got.GetTurns()) < 2 { // A machine that stalls in the first turn rightly starts no second one.
-		h.invoke(2, 1, turnOf("quick"), turnOf("unusable"), turnOf("quick"))
-		if got = h.wholeResult(t); got.StateError != "" || got.Turns[0].Code != 0 {
-			t.Fatal(got)
-		}
-	}
-	if len(got.Turns) != 2 || got.Turns[1].RetryAfterMs == 0 {
-		t.Fatal(got)
-	}
 }
 
 func TestFinishedTurnsDoNotWaitForASlowOne(t *testing.T) {

@@ -128,6 +128,8 @@ func (i *typedInstance[S]) storedForm(state *S) (text string) {
 	return text
 }
 
+func (*typedInstance[S]) close() {}
+
 func (i *typedInstance[S]) passivation(actor string) func(context.Context) error {
 	if !i.activated || i.actorType.OnPassivate == nil {
 		return nil
@@ -171,10 +173,6 @@ func (i *typedInstance[S]) stateAfter(turn *Turn[S]) (*S, string, error) {
 	}
 	if err != nil || text == i.encoded {
 		return nil, text, err
-	}
-	if jsonvalue.IsPrechecked(turn.State) {
-		turn.result.StateJson = text
-		return turn.State, text, nil
 	}
 	// Once committed, a state that cannot be decoded would suspend the actor.
 	state, err := decodeState[S](text)

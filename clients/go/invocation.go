@@ -27,6 +27,8 @@ type instance interface {
 	// load takes the stored state from an invocation.
 	load(*actorv1.Invocation) error
 	runTurn(context.Context, *actorv1.Invocation, *actorv1.Invocation_Turn) (*turnResult, error)
+	// close follows the last turn, and runs none of the application's code itself.
+	close()
 	// passivation gives the call of the passivation hook, or nil if there is none to make.
 	passivation(actor string) func(context.Context) error
 }
@@ -112,9 +114,9 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 		if f != nil {
 			result = &turnResult{
 				Code: f.code, Error: f.message, RetryAfterMs: f.retryAfterMs, NoRetry: f.noRetry, Undecodable: f.undecodable,
-				InvalidResult: f.invalidResult, Booking: []byte(f.booking), PublicError: &f.publicMessage,
+				InvalidResult: f.invalidResult, Booking: []byte(f.booking), PublicError: &f.publicMessage, ErrorType: f.errorType,
 			}
-			if f.unusableState && index == 0 {
+			if f.mismatch {
 				r.stateError = f.message
 			}
 		}

@@ -24,3 +24,9 @@ func (t DurableTopic) Feed(ctx context.Context, consumer, actorType, method stri
 		&messagingv1.CreateFeedRequest{Topic: t.name, Consumer: consumer, ActorType: actorType, Method: method})
 	return response.GetCreated(), err
 }
+
+// FeedWorkflow is a Feed that starts one run of a workflow for each subject, with the subject as its ID and the record's
+// data as its input. Its FeedInfo has no Method.
+func (t DurableTopic) FeedWorkflow(ctx context.Context, consumer, workflow string) (bool, error) {
+	return t.Feed(ctx, consumer, workflow, "")
+}

@@ -59,13 +59,17 @@ type turnEffects struct {
 }
 
 func newTurn[S any](invocation *actorv1.Invocation, message *actorv1.Invocation_Turn) *Turn[S] {
-	_, id, _ := strings.Cut(invocation.Actor, ":")
 	return &Turn[S]{
-		Actor: invocation.Actor, ID: id, Sender: message.Sender, MessageID: message.MessageId,
+		Actor: invocation.Actor, ID: idOf(invocation.Actor), Sender: message.Sender, MessageID: message.MessageId,
 		Reminder: message.Reminder, MissedTicks: message.MissedTicks, Version: invocation.Version,
 		Now: time.UnixMilli(invocation.TimeMs), Traceparent: message.Traceparent, Tracestate: message.Tracestate,
 		Attempt: int(message.Attempt), turnEffects: &turnEffects{result: &turnResult{}},
 	}
+}
+
+func idOf(actor string) string {
+	_, id, _ := strings.Cut(actor, ":")
+	return id
 }
 
 // encode also checks the names of an effect, because one that is not UTF-8 would end the worker's stream.
@@ -106,6 +110,12 @@ func (t *Turn[S]) run(ctx context.Context, handler func(context.Context, *Turn[S
 // Send delivers a message to a durable actor, exactly once.
 func (t *Turn[S]) Send(actor, method string, arg any) {
 	t.effect("Send", func() { t.result.Sends = append(t.result.Sends, t.message(actor, method, arg)) })
+}
+
+// StartWorkflow is a Send that starts a run. It does nothing to a run that has an equal input, and becomes a dead letter
+// of a run that has another. Workflow.StartFrom, in the package workflow, is the typed form.
+func (t *Turn[S]) StartWorkflow(workflow, id string, input any) {
+	t.Send(workflow+":"+id, "start", map[string]any{"input": valueOf(input)})
 }
 
 // Request is a Send whose reply or error comes back, exactly once, to this actor's replyMethod. That takes an Outcome,

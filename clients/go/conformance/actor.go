@@ -42,6 +42,11 @@ type order struct {
 	TimeoutMs      *int64 `json:"timeout_ms"`
 }
 
+type launch struct {
+	Type, Run string
+	Input     json.RawMessage
+}
+
 type mail struct{ To string }
 
 // UnmarshalJSON refuses the fields of later versions, which encoding/json would drop.
@@ -92,6 +97,10 @@ func counterType[S any, Counting interface {
 	})
 	troupe.Handle(t, "forward", func(_ context.Context, t *troupe.Turn[S], o order) (troupe.None, error) {
 		t.Send(o.To, cmp.Or(o.Method, "add"), o.argument())
+		return troupe.None{}, nil
+	})
+	troupe.Handle(t, "launch", func(_ context.Context, t *troupe.Turn[S], l launch) (troupe.None, error) {
+		scriptedWorkflow(l.Type).StartFrom(t, l.Run, l.Input)
 		return troupe.None{}, nil
 	})
 	troupe.Handle(t, "remind", func(_ context.Context, t *troupe.Turn[S], o order) (troupe.None, error) {

@@ -313,6 +313,10 @@ func callTopic(ctx context.Context, topic troupe.DurableTopic, c command) (objec
 		deleted, err := topic.Delete(ctx)
 		return object{"deleted": deleted}, err
 	case "feed":
+		if c.Method == "" {
+			created, err := topic.FeedWorkflow(ctx, c.Consumer, c.To)
+			return object{"created": created}, err
+		}
 		created, err := topic.Feed(ctx, c.Consumer, c.To, c.Method)
 		return object{"created": created}, err
 	case "feeds":

@@ -73,9 +73,11 @@ type command struct {
 		NoJitter         bool    `json:"no_jitter"`
 	}
 
-	Run    string
-	Input  json.RawMessage
-	KeepMs int64 `json:"keep_ms"`
+	Run, Status string
+	Withdraw    bool
+	FromEntry   *int `json:"from_entry"`
+	Input       json.RawMessage
+	KeepMs      int64 `json:"keep_ms"`
 
 	Topic, To, Pattern, Group, Client, Consumer, Filter string
 

@@ -25,6 +25,8 @@ var (
 	approve = workflow.NewSignal[string]("approve")
 	// echo returns its argument. It fails for "refuse", and for "down" until the fixture is repaired.
 	echo = workflow.NewStep[string, string]("shop", "echo")
+	// undo is echo as a compensation.
+	undo = workflow.NewStep[string, string]("shop", "undo", workflow.Compensation)
 	// fill returns so many bytes.
 	fill = workflow.NewStep[int, string]("shop", "fill")
 )
@@ -46,6 +48,7 @@ func newFixture(t *testing.T, f function) *fixture {
 	steps := workflow.NewSteps("shop")
 	steps.Retry = troupe.RetryPolicy{MaxDuration: time.Hour}
 	echo.Handle(steps, fix.echo)
+	undo.Handle(steps, fix.echo)
 	fill.Handle(steps, func(_ context.Context, _ *workflow.StepTurn, size int) (string, error) {
 		return strings.Repeat("x", size), nil
 	})
@@ -61,6 +64,15 @@ func started(t *testing.T, f function) *fixture {
 	fix.equal(fix.run.Start(t.Context(), "input"), nil)
 	fix.Settle()
 	return fix
+}
+
+// startEcho is for a log that has space.
+func startEcho(flow *workflow.Flow, text string) *workflow.Handle[string] {
+	handle, err := echo.Start(flow, text)
+	if err != nil {
+		panic(err)
+	}
+	return handle
 }
 
 func (f *fixture) echo(_ context.Context, _ *workflow.StepTurn, text string) (string, error) {
@@ -99,9 +111,9 @@ func (f *fixture) signal(value string) {
 	f.Settle()
 }
 
-func (f *fixture) cancel() {
+func (f *fixture) cancel(options ...workflow.CancelOption) {
 	f.Helper()
-	f.equal(f.run.Cancel(f.Context()), nil)
+	f.equal(f.run.Cancel(f.Context(), options...), nil)
 	f.Settle()
 }
 
@@ -141,6 +153,13 @@ func (f *fixture) expectError(err error, code codes.Code, text string) {
 	if e := (*troupe.Error)(nil); !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Message, text) {
 		f.Fatalf("got %v, want %v with %q", err, code, text)
 	}
+}
+
+func (f *fixture) expectCancelled() {
+	f.Helper()
+	f.equal(f.status().Phase, workflow.Cancelled)
+	_, err := f.run.Result(f.Context())
+	f.equal(err, workflow.ErrCancelled)
 }
 
 func (f *fixture) expectFailure(code codes.Code, text string) {

@@ -1,7 +1,6 @@
 package workflow_test
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -26,19 +25,16 @@ func TestFullStateLeavesSpaceToCompensate(t *testing.T) {
 	f.equal([]any{len(log), string(log[4].Result)}, []any{5, `"undo"`})
 }
 
-func TestSignalsThatCannotBeStoredAreDeadLetters(t *testing.T) {
+func TestFullRunRefusesASignalUnlessItIsSmallAndAwaited(t *testing.T) {
 	f := started(t, awaitApproval)
-	for range 3 {
-		f.equal(f.run.Signal(t.Context(), "large", strings.Repeat("x", 300_000)), nil)
+	for size := 300_000; size > 0; {
+		if err := f.run.Signal(t.Context(), "large", strings.Repeat("x", size)); err != nil {
+			f.expectError(err, codes.OutOfRange, `the signal "large"`)
+			size /= 2
+		}
 	}
-	deep := json.RawMessage(strings.Repeat("[", 511) + strings.Repeat("]", 511))
-	f.equal(f.Client().Tell(t.Context(), "order:1", "signal", map[string]any{"name": "deep", "value": deep}), nil)
 	f.signal("small")
 	f.expectResult("small")
-	letters := f.DeadLetters("order:1")
-	f.equal(len(letters), 2)
-	f.equal([]bool{strings.Contains(letters[0].Error, `"large"`), strings.Contains(letters[1].Error, `"deep"`)},
-		[]bool{true, true})
 }
 
 func TestOverlongValuesAreNamed(t *testing.T) {
@@ -65,9 +61,7 @@ func TestFullLogIsAnErrorAfterWhichARestartContinues(t *testing.T) {
 			return input, nil
 		}
 		for range 2000 {
-			if err := flow.Sleep(0); err != nil {
-				return "", err
-			}
+			flow.After(day)
 		}
 		isChanged := flow.Changed("full")
 		_, err := echo.Call(flow, "never")
@@ -80,6 +74,9 @@ func TestFullLogIsAnErrorAfterWhichARestartContinues(t *testing.T) {
 
 func TestFullLogLeaves100EntriesToCompensate(t *testing.T) {
 	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		for range 1990 {
+			flow.After(day) // Unlike a Sleep, it needs no replay.
+		}
 		fillLog := func() (count int) {
 			for flow.Sleep(0) == nil {
 				count++
@@ -88,7 +85,7 @@ func TestFullLogLeaves100EntriesToCompensate(t *testing.T) {
 		}
 		count, isChanged := fillLog(), flow.Changed("a")
 		_, err := echo.Call(flow, "refund")
-		return fmt.Sprint(count, isChanged, fillLog(), flow.Changed("b"), fillLog()), err
+		return fmt.Sprint(1990+count, isChanged, fillLog(), flow.Changed("b"), fillLog()), err
 	})
 	f.expectResult("2000 true 98 true 0")
 	f.expectEchoes("refund")

@@ -1,102 +1,113 @@
 package workflow
 
-// This file runs a workflow's function in a goroutine of its own, and ends that goroutine to suspend the function.
+// This file has the side of the worker: it starts a run's function in a goroutine of its own, hands it the outcomes that
+// arrive, and collects its commands. docs/internals/workflows.md has the rules.
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"runtime/debug"
-	"strings"
 
-	"troupe.invalid/troupe.git/clients/go/internal/failures"
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
 
 // function is a workflow's function on encoded values.
-type function func(flow *Flow, input json.RawMessage) (json.RawMessage, error)
+type function func(*Flow, *actorv1.RunHistory_Beginning) (result string, _ error)
 
-// ending says how a replay has ended: suspended, with an error, or else with a result.
-type ending struct {
-	suspended bool
-	err       error
-	result    json.RawMessage
-	// The function has returned the result or the error itself.
-	returned bool
+// replayer implements runs.Execution, whose methods a Flow must not have.
+type replayer struct {
+	*execution
+	id       string
+	function function
+	// The number that it has got so far.
+	outcomes int
 }
 
-func mismatch(format string, args ...any) ending {
-	return ending{err: &failures.UnusableState{Reason: fmt.Sprintf(format, args...) +
-		"; a workflow must be deterministic, and use Flow.Changed for new code"}}
+func newReplayer(id string, f function) *replayer {
+	return &replayer{execution: newExecution(), id: id, function: f}
 }
 
-// replay runs the function over the state's log, which it extends.
-func replay(ctx context.Context, run function, id string, s *state, nowMs int64) (*Flow, ending) {
-	f := &Flow{id, &flowProgress{nowMs: nowMs, state: s, timeMs: s.beganMs(), abandoned: make(chan struct{})}}
-	input, exited := s.Input, make(chan struct{})
-	go func() {
-		defer close(exited)
-		defer func() {
-			if value := recover(); value != nil {
-				f.end(ending{err: &panicError{fmt.Sprint(value), string(debug.Stack())}})
-			} else {
-				f.end(ending{err: errors.New("the function has called runtime.Goexit")})
-			}
-		}()
-		f.owner = goroutineID()
-		result, err := run(f, input)
-		f.end(ending{result: result, err: err, returned: true})
+func (r *replayer) Replay(ctx context.Context, history *actorv1.RunHistory) (*actorv1.InvocationResult_Turn, error) {
+	if r.resume(history) {
+		select {
+		case <-r.paused:
+		case <-ctx.Done():
+			r.stop(fmt.Errorf(
+				"the turn has ended before the function, which may wait only for what its Flow has started: %w", ctx.Err()))
+		}
+	}
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if r.err != nil {
+		return nil, r.err
+	}
+	return r.commands.take(), nil
+}
+
+func (r *replayer) Close() { r.stop(errors.New("the instance has been dropped")) }
+
+func (r *replayer) stop(err error) {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.end(err)
+}
+
+// resume records the history, and reports whether the function runs now.
+func (r *replayer) resume(history *actorv1.RunHistory) bool {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if err := r.record(history); err != nil {
+		r.end(err)
+	}
+	switch beginning := history.GetBeginning(); {
+	case r.ended:
+		return false
+	case beginning != nil:
+		r.timeMs = beginning.TimeMs
+		r.replaying, r.replayedOutcomes = beginning.ReplayedOutcomes != nil, int(beginning.GetReplayedOutcomes())
+		// This literal's one call is the rootFrame.
+		go func() { r.run(beginning) }()
+		return true
+	case r.condition():
+		r.condition = nil
+		r.resumed.Signal()
+		return true
+	}
+	return false
+}
+
+func (r *replayer) record(history *actorv1.RunHistory) error {
+	for _, logged := range history.GetEntries() {
+		r.entries = append(r.entries, &entry{
+			index: len(r.entries), kind: logged.Kind, name: logged.Name, logged: logged, detached: logged.Converted,
+		})
+	}
+	for _, outcome := range history.GetOutcomes() {
+		if int(outcome.Entry) >= len(r.entries) {
+			return fmt.Errorf("the node has sent an outcome of entry %d, which does not exist", outcome.Entry)
+		}
+		e := r.entries[outcome.Entry]
+		e.outcome, e.order = outcome, r.outcomes
+		r.outcomes++
+	}
+	return nil
+}
+
+func (r *replayer) run(beginning *actorv1.RunHistory_Beginning) {
+	defer func() {
+		if value := recover(); value != nil {
+			r.stop(&panicError{fmt.Sprint(value), string(debug.Stack())})
+		} else {
+			r.stop(errGoexit)
+		}
 	}()
-	select {
-	case <-exited:
-	case <-f.abandoned:
-	case <-ctx.Done():
-	}
-	return f, f.end(ending{err: fmt.Errorf(
-		"the turn has ended before the function, which may wait only for steps, signals and Flow.Sleep: %w", ctx.Err())})
+	r.root = rootFrame()
+	r.finish(r.function(&Flow{r.id, r.execution}, beginning))
 }
 
-// end gives the first ending. So a panic of a deferred function cannot undo a suspension.
-func (f *Flow) end(e ending) ending {
-	f.mutex.Lock()
-	defer f.mutex.Unlock()
-	if f.ending == nil {
-		f.ending = &e
-	}
-	return *f.ending
-}
-
-// exit ends the replay and the calling goroutine. Like the next two, it needs the mutex, with a deferred unlock.
-func (f *Flow) exit(e ending) {
-	f.exitIfEnded()
-	f.ending = &e
-	runtime.Goexit()
-}
-
-// exitIfEnded stops a deferred function, which would otherwise go on with a result that does not exist.
-func (f *Flow) exitIfEnded() {
-	if f.ending != nil {
-		runtime.Goexit()
-	}
-}
-
-// exitIfStray refuses another goroutine than the function's, since the order of their entries would vary. The check is
-// slow, so finished entries do without it.
-func (f *Flow) exitIfStray() {
-	if goroutineID() != f.owner {
-		close(f.abandoned) // The function may wait for this goroutine forever.
-		f.exit(ending{err: errors.New("the Flow is used by another goroutine; use Step.Start to run steps concurrently")})
-	}
-}
-
-// goroutineID reads the start of a stack trace, such as "goroutine 7 [running]:".
-func goroutineID() string {
-	var trace [64]byte
-	id, _, _ := strings.Cut(string(trace[:runtime.Stack(trace[:], false)]), "[")
-	return id
-}
+var errGoexit = errors.New("the function has called runtime.Goexit")
 
 // panicError has its stack trace only in the worker's log.
 type panicError struct{ value, stack string }

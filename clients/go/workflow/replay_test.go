@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,10 +65,16 @@ func TestBugsLoseNothing(t *testing.T) {
 		"failed: bug":    func(*workflow.Flow) error { return errors.New("bug") },
 		"failed: final":  func(*workflow.Flow) error { return troupe.DoNotRetry(errors.New("final")) },
 		"runtime.Goexit": func(*workflow.Flow) error { runtime.Goexit(); return nil },
-		`the step "shop.echo": argument is not valid UTF-8`: func(flow *workflow.Flow) error {
+		`the call "shop.echo": argument is not valid UTF-8`: func(flow *workflow.Flow) error {
 			_, err := echo.Call(flow, "\xff")
 			return err
 		},
+		"the progress has 5002 bytes": func(flow *workflow.Flow) error {
+			flow.SetProgress(strings.Repeat("x", 5000))
+			return nil
+		},
+		"First without a handle": func(flow *workflow.Flow) error { _, err := flow.First(); return err },
+		"1 to 128 bytes":         func(flow *workflow.Flow) error { flow.Changed(strings.Repeat("x", 129)); return nil },
 		"another goroutine": func(flow *workflow.Flow) error {
 			errs := make(chan error)
 			go func() {
@@ -124,7 +132,7 @@ func TestMismatchSuspendsTheRunUntilMatchingCodeReturns(t *testing.T) {
 		`entry 0 of the log is call "shop.echo", but the function makes signal "approve"`: awaitApproval,
 		`makes call "shop.fill"`: func(flow *workflow.Flow, _ string) (string, error) { return fill.Call(flow, 1) },
 		"ends before it":         func(*workflow.Flow, string) (string, error) { return "early", nil },
-		`the result of the step "shop.echo" does not fit`: func(flow *workflow.Flow, _ string) (string, error) {
+		`entry 0 of the log is call "shop.echo", but its result does not fit`: func(flow *workflow.Flow, _ string) (string, error) {
 			count, err := workflow.NewStep[string, int]("shop", "echo").Call(flow, "")
 			return fmt.Sprint(count), err
 		},
@@ -140,19 +148,36 @@ func TestMismatchSuspendsTheRunUntilMatchingCodeReturns(t *testing.T) {
 	}
 }
 
+func TestLoopOverAMapRepeatsNoEffect(t *testing.T) {
+	people := map[string]bool{}
+	for i := range 40 {
+		people[fmt.Sprint(i)] = true
+	}
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		for person := range people {
+			if _, err := echo.Call(flow, person); err != nil {
+				return "", err
+			}
+		}
+		return "", nil
+	})
+	f.expectStuck("swapped places")
+	f.equal(len(slices.Compact(slices.Sorted(slices.Values(f.echoes)))), len(f.echoes))
+}
+
 func TestChangeAppliesOnlyToRunsThatHaveNotPassedIt(t *testing.T) {
 	f := started(t, awaitApproval)
 	f.deploy(func(flow *workflow.Flow, _ string) (string, error) {
 		changed := flow.Changed("check")
 		value, err := approve.Wait(flow)
-		return fmt.Sprint(value, changed, flow.Changed("later")), err
+		return fmt.Sprint(value, changed, flow.Changed("check"), flow.Changed("later")), err
 	})
 	f.signal("old ")
-	f.expectResult("old false true")
+	f.expectResult("old false false true")
 	f.run = order.Run(f.Client(), "2")
 	f.equal(f.run.Start(t.Context(), ""), nil)
 	f.signal("new ")
-	f.expectResult("new true true")
+	f.expectResult("new true true true")
 }
 
 func TestStepIsGivenUpByItsPolicyWhileTheRunTakesSignals(t *testing.T) {

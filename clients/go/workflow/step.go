@@ -2,17 +2,19 @@ package workflow
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 
 	troupe "troupe.invalid/troupe.git/clients/go"
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/jsonvalue"
 )
 
-// The node's limit for a queued message, such as a step's argument.
-const maxPayloadBytes = 512 << 10
+// The node's limit for a queued message, such as a step's outcome.
+const maxStepResultBytes = 512 << 10
 
 // Steps is a group of steps, which is one actor type. Set its Retry and TurnTimeout as needed, and pass it to
 // Client.Host. Each call of a step has an actor of its own, so a step that is retried holds up nothing else.
@@ -24,15 +26,25 @@ type StepTurn = troupe.Turn[troupe.None]
 // NewSteps makes a group without steps. Add them with Step.Handle.
 func NewSteps(name string) *Steps { return &Steps{Name: name, Durable: true} }
 
-// Step names a step with the types of its argument and result, each of up to 512 KiB of JSON.
-type Step[Arg, Result any] struct{ group, name string }
+// Step names a step with the types of its argument and result, each of up to about 500 KiB of JSON.
+type Step[Arg, Result any] struct {
+	group, name string
+	compensates bool
+}
+
+// StepOption modifies NewStep.
+type StepOption int
+
+// Compensation declares a step that undoes earlier work, such as a refund. No cancellation ends its calls. The same holds
+// for any call after an error, until the function's next sleep or wait.
+const Compensation StepOption = iota
 
 // NewStep names a step of a group. It panics if the step's name has a dot, which separates the two names in a log.
-func NewStep[Arg, Result any](group, name string) Step[Arg, Result] {
+func NewStep[Arg, Result any](group, name string, options ...StepOption) Step[Arg, Result] {
 	if strings.Contains(name, ".") {
 		panic(fmt.Sprintf("troupe: the step's name %q has a dot; only the name of its group may have one", name))
 	}
-	return Step[Arg, Result]{group, name}
+	return Step[Arg, Result]{group, name, slices.Contains(options, Compensation)}
 }
 
 // Name gives "GROUP.STEP", as a run's log has it.
@@ -43,68 +55,40 @@ func (s Step[Arg, Result]) Name() string { return s.group + "." + s.name }
 // The handler may run again after a failure. The workflow gets its error once the group's retry policy is used up, or at
 // once if the error comes from troupe.DoNotRetry or has a code that no retry can change, such as codes.NotFound.
 func (s Step[Arg, Result]) Handle(steps *Steps, handler func(ctx context.Context, turn *StepTurn, arg Arg) (Result, error)) {
-	troupe.NewMethod[troupe.None, Arg, json.RawMessage](s.group, s.name, troupe.Internal).Handle(steps,
-		func(ctx context.Context, turn *StepTurn, arg Arg) (json.RawMessage, error) {
+	troupe.NewMethod[troupe.None, Arg, jsonvalue.Encoded](s.group, s.name, troupe.Internal).Handle(steps,
+		func(ctx context.Context, turn *StepTurn, arg Arg) (jsonvalue.Encoded, error) {
 			result, err := handler(ctx, turn, arg)
 			if err != nil {
-				return nil, err
+				return "", err
 			}
-			// Another attempt would repeat the step's effects, and fail in the same way.
-			text, err := encodeForState("result", result)
+			text, err := encode("result", result)
 			if err != nil {
-				return nil, troupe.DoNotRetry(troupe.Errorf(codes.Internal, "the step %q: %v", s.Name(), err))
+				// The step has had its effect, so the run must wait for corrected code instead of compensating.
+				return "", troupe.Errorf(codes.Internal, "the step %q: %v", s.Name(), err)
 			}
-			if len(text) > maxPayloadBytes {
-				return nil, troupe.DoNotRetry(troupe.Errorf(codes.OutOfRange, "%s", tooLong("result", s.Name(), text)))
+			if len(text) > maxStepResultBytes {
+				return "", troupe.DoNotRetry(tooLong(fmt.Sprintf("the result of the step %q", s.Name()), text, maxStepResultBytes))
 			}
 			turn.Passivate() // The actor gets no further message, so it need not stay in memory.
-			return text, nil
+			return jsonvalue.Encoded(text), nil
 		})
 }
 
-func tooLong(what, step string, text json.RawMessage) string {
-	return fmt.Sprintf("the %s of the step %q has %d bytes, and the limit is %d; keep large data in keys",
-		what, step, len(text), maxPayloadBytes)
-}
+// Call runs the step and waits for its outcome. The step's error is a *troupe.Error that matches troupe.ErrApplication,
+// and has its Type and MayHaveRun. The error is ErrCancelled if a cancellation has kept the step from starting, or has
+// withdrawn it.
+func (s Step[Arg, Result]) Call(flow *Flow, arg Arg) (Result, error) { return wait(s.Start(flow, arg)) }
 
-// Call runs the step and waits for its outcome. The step's error is a *troupe.Error that matches troupe.ErrApplication.
-// A cancellation does not interrupt the step: the next call or wait gets ErrCancelled, unless the step fails, whose
-// error then takes its place.
-func (s Step[Arg, Result]) Call(flow *Flow, arg Arg) (none Result, _ error) {
-	handle, err := s.Start(flow, arg)
-	if err != nil {
-		return none, err
-	}
-	return handle.Wait()
-}
-
-// Start runs the step without waiting for it. To fan out, start several steps, and then wait for each. It fails with
-// ErrCancelled, or with codes.OutOfRange if the log is full. A step that is in flight when the function returns goes on,
-// but its outcome is dropped.
+// Start runs the step without waiting for it. To fan out, start several steps, and pass their handles to Results. It
+// fails with codes.OutOfRange if the log is full.
 func (s Step[Arg, Result]) Start(flow *Flow, arg Arg) (*Handle[Result], error) {
-	index, err := flow.call(s.group, s.name, func() (json.RawMessage, error) { return encode("argument", arg) })
-	if err != nil {
-		return nil, err
-	}
-	return &Handle[Result]{flow, index}, nil
-}
-
-// Handle is a step that has been started.
-type Handle[Result any] struct {
-	flow  *Flow
-	index int
-}
-
-// Wait gives the step's outcome, as Step.Call does.
-func (h *Handle[Result]) Wait() (none Result, _ error) {
-	finished := h.flow.awaitCall(h.index)
-	if finished.Error != nil {
-		return none, finished.Error.err()
-	}
-	result, err := decode[Result]("result", finished.Result)
-	if err != nil {
-		// The step has succeeded, so the function must not compensate as if it had failed.
-		h.flow.refuse("the result of the step %q does not fit a %T: %v", finished.Name, result, err)
-	}
-	return result, nil
+	return start[Result](flow, call{
+		kind: actorv1.Run_Entry_CALL, name: s.Name(), compensates: s.compensates,
+		encodeArgument: func() (string, error) {
+			if isNone[Arg]() {
+				return "", nil
+			}
+			return encode("argument", arg)
+		},
+	})
 }

@@ -67,80 +67,6 @@ func TestTimeoutAndFailedStepAreCompensated(t *testing.T) {
 	f.equal([]bool{errors.Is(err, troupe.ErrApplication), errors.Is(err, troupe.ErrNotFound)}, []bool{true, false})
 }
 
-func TestCancellationEndsAWaitOnce(t *testing.T) {
-	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
-		cancelled := flow.Sleep(day)
-		if _, err := approve.Wait(flow); err != nil {
-			return "", troupe.Errorf(codes.Internal, "cancelled twice")
-		}
-		return "", fmt.Errorf("wrapped: %w", cancelled)
-	})
-	f.cancel()
-	f.cancel()
-	f.equal(len(f.Reminders("order:1")), 0)
-	f.signal("")
-	_, err := f.run.Result(t.Context())
-	f.equal([]any{f.status().Phase, errors.Is(err, workflow.ErrCancelled)}, []any{workflow.Cancelled, true})
-}
-
-func TestCancellationLetsAStepInFlightEnd(t *testing.T) {
-	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
-		first, err := echo.Call(flow, "down")
-		if err != nil {
-			return "", err
-		}
-		if _, err := echo.Start(flow, "never"); !errors.Is(err, workflow.ErrCancelled) {
-			return "not cancelled", nil
-		}
-		return echo.Call(flow, "undo "+first)
-	})
-	f.cancel()
-	f.equal(len(f.status().Log), 1)
-	f.repair()
-	f.expectResult("undo down")
-	f.expectEchoes("down", "undo down")
-}
-
-func TestErrorOfAStepInFlightTakesThePlaceOfTheCancellation(t *testing.T) {
-	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
-		_, err := echo.Call(flow, "down")
-		_, refundErr := echo.Call(flow, "refund")
-		return "", errors.Join(err, refundErr, flow.Sleep(time.Second))
-	})
-	f.cancel()
-	f.Advance(2 * time.Hour)
-	f.expectFailure(codes.Unavailable, "down")
-	f.expectEchoes("refund")
-}
-
-func TestEarlierErrorDoesNotTakeThePlaceOfTheCancellation(t *testing.T) {
-	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
-		for _, text := range []string{"refuse", "down", "never"} {
-			if _, err := echo.Call(flow, text); errors.Is(err, workflow.ErrCancelled) {
-				return "cancelled at " + text, nil
-			}
-		}
-		return "not cancelled", nil
-	})
-	f.cancel()
-	f.repair()
-	f.expectResult("cancelled at never")
-}
-
-func TestCancellationIsNotRepeatedAfterARestart(t *testing.T) {
-	f := started(t, func(flow *workflow.Flow, input string) (string, error) {
-		if err := flow.Sleep(day); err != nil && input == "input" {
-			return order.Restart("again")
-		}
-		return echo.Call(flow, input)
-	})
-	f.cancel()
-	f.cancel()
-	f.equal(f.status().Phase, workflow.Running)
-	f.Advance(day)
-	f.expectResult("again")
-}
-
 func TestEarlySignalsAreKeptInOrder(t *testing.T) {
 	f := newFixture(t, func(flow *workflow.Flow, _ string) (all string, _ error) {
 		for {
@@ -173,8 +99,89 @@ func TestStartComparesInputsAsValues(t *testing.T) {
 	f.expectError(start(`{"a": 1, "b": [9007199254740992, "é"]}`), codes.AlreadyExists, "another input")
 
 	f.expectError(workflow.New[int, string]("order").Run(f.Client(), "1").Start(t.Context(), 7), codes.InvalidArgument, "fit")
-	_, err := f.run.Result(t.Context())
-	f.equal(errors.Is(err, troupe.ErrNotFound), true)
+	f.expectFailure(codes.InvalidArgument, "fit")
+	f.equal(f.run.Start(t.Context(), "fits"), nil)
+	f.equal(f.status().Phase, workflow.Running)
+}
+
+func TestSignalWithoutAValueIsTrue(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		value, err := workflow.NewSignal[bool]("go").Wait(flow)
+		return fmt.Sprint(value), err
+	})
+	f.expectError(f.run.Signal(t.Context(), "go", (*bool)(nil)), codes.InvalidArgument, "null")
+	f.equal(workflow.NewSignal[troupe.None]("go").Send(t.Context(), f.run, troupe.None{}), nil)
+	f.expectResult("true")
+}
+
+func TestSenderLearnsWhatWasDropped(t *testing.T) {
+	f := newFixture(t, awaitApproval)
+	expect := func(want bool) func(bool, error) {
+		return func(taken bool, err error) { t.Helper(); f.equal([]any{taken, err}, []any{want, nil}) }
+	}
+	expect(false)(f.run.TryCancel(t.Context()))
+	expect(true)(approve.TrySend(t.Context(), f.run, "early"))
+	f.equal(f.run.Start(t.Context(), ""), nil)
+	f.expectResult("early")
+	expect(false)(approve.TrySend(t.Context(), f.run, "late"))
+	expect(false)(f.run.TryCancel(t.Context(), workflow.Withdraw))
+	f.equal(f.run.Signal(t.Context(), "approve", "late"), nil)
+}
+
+func TestSignalsAreInTimeHoweverLateAWorkerIs(t *testing.T) {
+	auction := func(flow *workflow.Flow, _ string) (bids string, _ error) {
+		for end := flow.Time().Add(time.Hour); ; {
+			bid, received, err := approve.WaitWithin(flow, end.Sub(flow.Time()))
+			if bids += bid; !received {
+				return bids, err
+			}
+		}
+	}
+	f := newFixture(t, auction)
+	f.equal(f.worker.Drain(t.Context()), nil)
+	f.equal(f.run.Start(t.Context(), ""), nil)
+	for _, bid := range []string{"a", "b", "c", "late"} {
+		f.signal(bid)
+		f.Advance(25 * time.Minute)
+	}
+	f.Host(order.Define(auction))
+	f.expectResult("abc")
+}
+
+func TestActorStartsARun(t *testing.T) {
+	f := newFixture(t, func(flow *workflow.Flow, input string) (string, error) { return echo.Call(flow, input) })
+	desk := &troupe.ActorType[troupe.None]{Name: "desk", Durable: true}
+	troupe.Handle(desk, "place", func(_ context.Context, turn *troupe.Turn[troupe.None], input string) (troupe.None, error) {
+		order.StartFrom(turn, "1", input)
+		return troupe.None{}, nil
+	})
+	f.Host(desk)
+	for _, input := range []string{"tea", "tea", "jam"} {
+		f.equal(f.Client().Tell(t.Context(), "desk:1", "place", input), nil)
+	}
+	f.expectResult("tea")
+	f.expectEchoes("tea")
+	f.equal([]any{len(f.DeadLetters("order:1")), strings.Contains(f.status().LastError, "another input")}, []any{1, true})
+}
+
+func TestProgressAndReplaying(t *testing.T) {
+	var logged []string
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		for _, stage := range []string{"first", "second"} {
+			if flow.SetProgress(stage); !flow.Replaying() {
+				logged = append(logged, stage)
+			}
+			if _, err := approve.Wait(flow); err != nil {
+				return "", err
+			}
+		}
+		return "done", nil
+	})
+	f.equal(string(f.status().Progress), `"first"`)
+	f.signal("")
+	f.signal("")
+	f.expectResult("done")
+	f.equal([]any{logged, string(f.status().Progress)}, []any{[]string{"first", "second"}, `"second"`})
 }
 
 func TestTimeComesFromTheLog(t *testing.T) {
@@ -193,9 +200,11 @@ func TestTimeComesFromTheLog(t *testing.T) {
 func TestRestartKeepsSignalsAndDropsOutcomes(t *testing.T) {
 	f := newFixture(t, func(flow *workflow.Flow, input string) (string, error) {
 		if input == "input" {
-			if _, err := echo.Start(flow, "refuse"); err != nil {
+			handle, err := echo.Start(flow, "refuse")
+			if err != nil {
 				return "", err
 			}
+			handle.Detach()
 			return order.Restart("down")
 		}
 		if _, err := echo.Call(flow, input); err != nil {

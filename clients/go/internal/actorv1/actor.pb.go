@@ -1065,7 +1065,9 @@ func (*Reply_Json) isReply_Payload() {}
 type Accepted struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node that hosts the actor.
-	Node          string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// For a workflow's run: the signal or the cancellation has met no run that could take it, and has had no effect.
+	Dropped       bool `protobuf:"varint,2,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1105,6 +1107,13 @@ func (x *Accepted) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *Accepted) GetDropped() bool {
+	if x != nil {
+		return x.Dropped
+	}
+	return false
 }
 
 // Why a call failed, and whether its message reached the actor.
@@ -1882,9 +1891,10 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1c\n" +
 	"\bprotobuf\x18\x03 \x01(\fH\x00R\bprotobuf\x12\x14\n" +
 	"\x04json\x18\x04 \x01(\tH\x00R\x04jsonB\t\n" +
-	"\apayload\"\x1e\n" +
+	"\apayload\"8\n" +
 	"\bAccepted\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"\xdc\x04\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
+	"\adropped\x18\x02 \x01(\bR\adropped\"\xdc\x04\n" +
 	"\tCallError\x129\n" +
 	"\x06reason\x18\x01 \x01(\x0e2!.troupe.actor.v1.CallError.ReasonR\x06reason\x12?\n" +
 	"\bdelivery\x18\x02 \x01(\x0e2#.troupe.actor.v1.CallError.DeliveryR\bdelivery\x12*\n" +

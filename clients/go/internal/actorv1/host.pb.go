@@ -314,8 +314,10 @@ type Invocation struct {
 	// Grows with each commit of the actor, so it can serve as a fencing token.
 	Version uint64 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`
 	// The owner's wall clock, in milliseconds since 1970.
-	TimeMs        int64              `protobuf:"varint,7,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
-	Turns         []*Invocation_Turn `protobuf:"bytes,8,rep,name=turns,proto3" json:"turns,omitempty"`
+	TimeMs int64              `protobuf:"varint,7,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Turns  []*Invocation_Turn `protobuf:"bytes,8,rep,name=turns,proto3" json:"turns,omitempty"`
+	// For a workflow's run, in place of the state.
+	History       *RunHistory `protobuf:"bytes,9,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -406,6 +408,229 @@ func (x *Invocation) GetTurns() []*Invocation_Turn {
 	return nil
 }
 
+func (x *Invocation) GetHistory() *RunHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// What a workflow's function has done, and what has come of it. docs/internals/workflows.md has the rules.
+//
+// A new instance gets all fields, and runs the function from the top. The function then stays suspended for as long as
+// the instance lives, and each further invocation has only the new outcomes.
+type RunHistory struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Beginning *RunHistory_Beginning  `protobuf:"bytes,1,opt,name=beginning,proto3" json:"beginning,omitempty"`
+	Entries   []*RunHistory_Entry    `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
+	// In the order in which their entries have finished.
+	Outcomes      []*RunHistory_Outcome `protobuf:"bytes,3,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunHistory) Reset() {
+	*x = RunHistory{}
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunHistory) ProtoMessage() {}
+
+func (x *RunHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunHistory.ProtoReflect.Descriptor instead.
+func (*RunHistory) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RunHistory) GetBeginning() *RunHistory_Beginning {
+	if x != nil {
+		return x.Beginning
+	}
+	return nil
+}
+
+func (x *RunHistory) GetEntries() []*RunHistory_Entry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *RunHistory) GetOutcomes() []*RunHistory_Outcome {
+	if x != nil {
+		return x.Outcomes
+	}
+	return nil
+}
+
+// What a workflow's function asks of the node.
+type RunCommand struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Command:
+	//
+	//	*RunCommand_Make_
+	//	*RunCommand_Raised
+	//	*RunCommand_ProgressJson
+	//	*RunCommand_ReturnJson
+	//	*RunCommand_Fail_
+	//	*RunCommand_Restart_
+	Command       isRunCommand_Command `protobuf_oneof:"command"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunCommand) Reset() {
+	*x = RunCommand{}
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunCommand) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunCommand) ProtoMessage() {}
+
+func (x *RunCommand) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunCommand.ProtoReflect.Descriptor instead.
+func (*RunCommand) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RunCommand) GetCommand() isRunCommand_Command {
+	if x != nil {
+		return x.Command
+	}
+	return nil
+}
+
+func (x *RunCommand) GetMake() *RunCommand_Make {
+	if x != nil {
+		if x, ok := x.Command.(*RunCommand_Make_); ok {
+			return x.Make
+		}
+	}
+	return nil
+}
+
+func (x *RunCommand) GetRaised() uint32 {
+	if x != nil {
+		if x, ok := x.Command.(*RunCommand_Raised); ok {
+			return x.Raised
+		}
+	}
+	return 0
+}
+
+func (x *RunCommand) GetProgressJson() string {
+	if x != nil {
+		if x, ok := x.Command.(*RunCommand_ProgressJson); ok {
+			return x.ProgressJson
+		}
+	}
+	return ""
+}
+
+func (x *RunCommand) GetReturnJson() string {
+	if x != nil {
+		if x, ok := x.Command.(*RunCommand_ReturnJson); ok {
+			return x.ReturnJson
+		}
+	}
+	return ""
+}
+
+func (x *RunCommand) GetFail() *RunCommand_Fail {
+	if x != nil {
+		if x, ok := x.Command.(*RunCommand_Fail_); ok {
+			return x.Fail
+		}
+	}
+	return nil
+}
+
+func (x *RunCommand) GetRestart() *RunCommand_Restart {
+	if x != nil {
+		if x, ok := x.Command.(*RunCommand_Restart_); ok {
+			return x.Restart
+		}
+	}
+	return nil
+}
+
+type isRunCommand_Command interface {
+	isRunCommand_Command()
+}
+
+type RunCommand_Make_ struct {
+	Make *RunCommand_Make `protobuf:"bytes,1,opt,name=make,proto3,oneof"`
+}
+
+type RunCommand_Raised struct {
+	// The function has got the cancellation of this number.
+	Raised uint32 `protobuf:"varint,2,opt,name=raised,proto3,oneof"`
+}
+
+type RunCommand_ProgressJson struct {
+	// At most 4 KiB.
+	ProgressJson string `protobuf:"bytes,3,opt,name=progress_json,json=progressJson,proto3,oneof"`
+}
+
+type RunCommand_ReturnJson struct {
+	// Each of the remaining three is the last command of its turn, and ends the instance. A result, and the input of a
+	// restart, have at most 768 KiB.
+	ReturnJson string `protobuf:"bytes,4,opt,name=return_json,json=returnJson,proto3,oneof"`
+}
+
+type RunCommand_Fail_ struct {
+	Fail *RunCommand_Fail `protobuf:"bytes,5,opt,name=fail,proto3,oneof"`
+}
+
+type RunCommand_Restart_ struct {
+	Restart *RunCommand_Restart `protobuf:"bytes,6,opt,name=restart,proto3,oneof"`
+}
+
+func (*RunCommand_Make_) isRunCommand_Command() {}
+
+func (*RunCommand_Raised) isRunCommand_Command() {}
+
+func (*RunCommand_ProgressJson) isRunCommand_Command() {}
+
+func (*RunCommand_ReturnJson) isRunCommand_Command() {}
+
+func (*RunCommand_Fail_) isRunCommand_Command() {}
+
+func (*RunCommand_Restart_) isRunCommand_Command() {}
+
 type InvocationResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -422,7 +647,7 @@ type InvocationResult struct {
 
 func (x *InvocationResult) Reset() {
 	*x = InvocationResult{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[4]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +659,7 @@ func (x *InvocationResult) String() string {
 func (*InvocationResult) ProtoMessage() {}
 
 func (x *InvocationResult) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[4]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +672,7 @@ func (x *InvocationResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationResult.ProtoReflect.Descriptor instead.
 func (*InvocationResult) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *InvocationResult) GetId() uint64 {
@@ -492,7 +717,7 @@ type HostRequest_Method struct {
 
 func (x *HostRequest_Method) Reset() {
 	*x = HostRequest_Method{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[5]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +729,7 @@ func (x *HostRequest_Method) String() string {
 func (*HostRequest_Method) ProtoMessage() {}
 
 func (x *HostRequest_Method) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[5]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -557,13 +782,17 @@ type HostRequest_Type struct {
 	// For a durable type: the messages that may wait for one actor before clients' tells are refused. 0 means the
 	// largest capacity (docs/reference/limits.md). See HostResponse.accepts_job_options.
 	InboxCapacity uint32 `protobuf:"varint,8,opt,name=inbox_capacity,json=inboxCapacity,proto3" json:"inbox_capacity,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Makes the type a workflow, whose finished runs are deleted after this time. It must be durable, and declare no
+	// methods. Each of its invocations has a `history`, and one turn of the method "replay". The stream ends with
+	// FAILED_PRECONDITION until the cluster's upgrade from release 0.7 has been finalized.
+	WorkflowKeepMs uint64 `protobuf:"varint,9,opt,name=workflow_keep_ms,json=workflowKeepMs,proto3" json:"workflow_keep_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *HostRequest_Type) Reset() {
 	*x = HostRequest_Type{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[6]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +804,7 @@ func (x *HostRequest_Type) String() string {
 func (*HostRequest_Type) ProtoMessage() {}
 
 func (x *HostRequest_Type) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[6]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -647,6 +876,13 @@ func (x *HostRequest_Type) GetInboxCapacity() uint32 {
 	return 0
 }
 
+func (x *HostRequest_Type) GetWorkflowKeepMs() uint64 {
+	if x != nil {
+		return x.WorkflowKeepMs
+	}
+	return 0
+}
+
 type HostRequest_Open struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 64.
@@ -666,7 +902,7 @@ type HostRequest_Open struct {
 
 func (x *HostRequest_Open) Reset() {
 	*x = HostRequest_Open{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[7]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +914,7 @@ func (x *HostRequest_Open) String() string {
 func (*HostRequest_Open) ProtoMessage() {}
 
 func (x *HostRequest_Open) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[7]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +985,7 @@ type Invocation_Turn struct {
 
 func (x *Invocation_Turn) Reset() {
 	*x = Invocation_Turn{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[8]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +997,7 @@ func (x *Invocation_Turn) String() string {
 func (*Invocation_Turn) ProtoMessage() {}
 
 func (x *Invocation_Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[8]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -861,6 +1097,511 @@ func (x *Invocation_Turn) GetBooking() []byte {
 	return nil
 }
 
+type RunHistory_Beginning struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of the start, or of the last restart.
+	TimeMs    int64  `protobuf:"varint,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	InputJson string `protobuf:"bytes,2,opt,name=input_json,json=inputJson,proto3" json:"input_json,omitempty"`
+	// No worker has accepted the input yet. One that cannot decode it fails the turn as `undecodable`.
+	IsNew bool `protobuf:"varint,3,opt,name=is_new,json=isNew,proto3" json:"is_new,omitempty"`
+	// Present if the function has run before. It repeats itself until it gets an outcome beyond this many.
+	ReplayedOutcomes *uint32 `protobuf:"varint,4,opt,name=replayed_outcomes,json=replayedOutcomes,proto3,oneof" json:"replayed_outcomes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *RunHistory_Beginning) Reset() {
+	*x = RunHistory_Beginning{}
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunHistory_Beginning) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunHistory_Beginning) ProtoMessage() {}
+
+func (x *RunHistory_Beginning) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunHistory_Beginning.ProtoReflect.Descriptor instead.
+func (*RunHistory_Beginning) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4, 0}
+}
+
+func (x *RunHistory_Beginning) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *RunHistory_Beginning) GetInputJson() string {
+	if x != nil {
+		return x.InputJson
+	}
+	return ""
+}
+
+func (x *RunHistory_Beginning) GetIsNew() bool {
+	if x != nil {
+		return x.IsNew
+	}
+	return false
+}
+
+func (x *RunHistory_Beginning) GetReplayedOutcomes() uint32 {
+	if x != nil && x.ReplayedOutcomes != nil {
+		return *x.ReplayedOutcomes
+	}
+	return 0
+}
+
+type RunHistory_Entry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  Run_Entry_Kind         `protobuf:"varint,1,opt,name=kind,proto3,enum=troupe.actor.v1.Run_Entry_Kind" json:"kind,omitempty"`
+	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// 0 if it is not known.
+	ArgumentHash uint64 `protobuf:"fixed64,3,opt,name=argument_hash,json=argumentHash,proto3" json:"argument_hash,omitempty"`
+	// The SDK must send this call's Make again, because the node does not store arguments.
+	Unsent bool `protobuf:"varint,4,opt,name=unsent,proto3" json:"unsent,omitempty"`
+	// An SDK of release 0.7 has made it. Such a call counts as detached.
+	Converted bool `protobuf:"varint,5,opt,name=converted,proto3" json:"converted,omitempty"`
+	// With `converted`: the function got its cancellation when it made this entry, and not when it awaited it.
+	RaisedAtCall  bool `protobuf:"varint,6,opt,name=raised_at_call,json=raisedAtCall,proto3" json:"raised_at_call,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunHistory_Entry) Reset() {
+	*x = RunHistory_Entry{}
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunHistory_Entry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunHistory_Entry) ProtoMessage() {}
+
+func (x *RunHistory_Entry) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunHistory_Entry.ProtoReflect.Descriptor instead.
+func (*RunHistory_Entry) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4, 1}
+}
+
+func (x *RunHistory_Entry) GetKind() Run_Entry_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return Run_Entry_KIND_UNSPECIFIED
+}
+
+func (x *RunHistory_Entry) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RunHistory_Entry) GetArgumentHash() uint64 {
+	if x != nil {
+		return x.ArgumentHash
+	}
+	return 0
+}
+
+func (x *RunHistory_Entry) GetUnsent() bool {
+	if x != nil {
+		return x.Unsent
+	}
+	return false
+}
+
+func (x *RunHistory_Entry) GetConverted() bool {
+	if x != nil {
+		return x.Converted
+	}
+	return false
+}
+
+func (x *RunHistory_Entry) GetRaisedAtCall() bool {
+	if x != nil {
+		return x.RaisedAtCall
+	}
+	return false
+}
+
+type RunHistory_Outcome struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The position in `entries`. An entry has one outcome, and a change marker has none.
+	Entry  uint32 `protobuf:"varint,1,opt,name=entry,proto3" json:"entry,omitempty"`
+	TimeMs int64  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// A sleep has none of the next three, and any other entry has one.
+	Json     string     `protobuf:"bytes,3,opt,name=json,proto3" json:"json,omitempty"`
+	TimedOut bool       `protobuf:"varint,4,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
+	Error    *Run_Error `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// With `error`: the number of the cancellation that has ended the entry, or 0.
+	Cancellation uint32 `protobuf:"varint,6,opt,name=cancellation,proto3" json:"cancellation,omitempty"`
+	// It is from release 0.7, which did not record the order of outcomes.
+	Converted     bool `protobuf:"varint,7,opt,name=converted,proto3" json:"converted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunHistory_Outcome) Reset() {
+	*x = RunHistory_Outcome{}
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunHistory_Outcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunHistory_Outcome) ProtoMessage() {}
+
+func (x *RunHistory_Outcome) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunHistory_Outcome.ProtoReflect.Descriptor instead.
+func (*RunHistory_Outcome) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4, 2}
+}
+
+func (x *RunHistory_Outcome) GetEntry() uint32 {
+	if x != nil {
+		return x.Entry
+	}
+	return 0
+}
+
+func (x *RunHistory_Outcome) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *RunHistory_Outcome) GetJson() string {
+	if x != nil {
+		return x.Json
+	}
+	return ""
+}
+
+func (x *RunHistory_Outcome) GetTimedOut() bool {
+	if x != nil {
+		return x.TimedOut
+	}
+	return false
+}
+
+func (x *RunHistory_Outcome) GetError() *Run_Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *RunHistory_Outcome) GetCancellation() uint32 {
+	if x != nil {
+		return x.Cancellation
+	}
+	return 0
+}
+
+func (x *RunHistory_Outcome) GetConverted() bool {
+	if x != nil {
+		return x.Converted
+	}
+	return false
+}
+
+// Adds an entry, or sends an `unsent` one.
+type RunCommand_Make struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its position, which for a new entry is the number of entries so far.
+	Entry uint32         `protobuf:"varint,1,opt,name=entry,proto3" json:"entry,omitempty"`
+	Kind  Run_Entry_Kind `protobuf:"varint,2,opt,name=kind,proto3,enum=troupe.actor.v1.Run_Entry_Kind" json:"kind,omitempty"`
+	// As in Run.Entry. A signal's and a marker's name have 1 to 128 bytes.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// At most 511 KiB. Empty if a step gets no argument.
+	ArgumentJson string `protobuf:"bytes,4,opt,name=argument_json,json=argumentJson,proto3" json:"argument_json,omitempty"`
+	// Equal for equal arguments in every process of the SDK, and never 0.
+	ArgumentHash uint64 `protobuf:"fixed64,5,opt,name=argument_hash,json=argumentHash,proto3" json:"argument_hash,omitempty"`
+	// In place of a larger argument: its size. The entry then ends with OUT_OF_RANGE.
+	OversizeBytes uint64 `protobuf:"varint,6,opt,name=oversize_bytes,json=oversizeBytes,proto3" json:"oversize_bytes,omitempty"`
+	Compensates   bool   `protobuf:"varint,7,opt,name=compensates,proto3" json:"compensates,omitempty"`
+	// If empty, the node derives the child's ID from the entry's position.
+	ChildId string `protobuf:"bytes,8,opt,name=child_id,json=childId,proto3" json:"child_id,omitempty"`
+	// When a sleep ends, or a wait times out. 0 for a wait without a timeout.
+	UntilMs int64 `protobuf:"varint,9,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	// For a wait: an earlier one of the same name that has lost a `first`. That one ends, and gives up its signal.
+	Replaces      *uint32 `protobuf:"varint,10,opt,name=replaces,proto3,oneof" json:"replaces,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunCommand_Make) Reset() {
+	*x = RunCommand_Make{}
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunCommand_Make) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunCommand_Make) ProtoMessage() {}
+
+func (x *RunCommand_Make) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunCommand_Make.ProtoReflect.Descriptor instead.
+func (*RunCommand_Make) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{5, 0}
+}
+
+func (x *RunCommand_Make) GetEntry() uint32 {
+	if x != nil {
+		return x.Entry
+	}
+	return 0
+}
+
+func (x *RunCommand_Make) GetKind() Run_Entry_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return Run_Entry_KIND_UNSPECIFIED
+}
+
+func (x *RunCommand_Make) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RunCommand_Make) GetArgumentJson() string {
+	if x != nil {
+		return x.ArgumentJson
+	}
+	return ""
+}
+
+func (x *RunCommand_Make) GetArgumentHash() uint64 {
+	if x != nil {
+		return x.ArgumentHash
+	}
+	return 0
+}
+
+func (x *RunCommand_Make) GetOversizeBytes() uint64 {
+	if x != nil {
+		return x.OversizeBytes
+	}
+	return 0
+}
+
+func (x *RunCommand_Make) GetCompensates() bool {
+	if x != nil {
+		return x.Compensates
+	}
+	return false
+}
+
+func (x *RunCommand_Make) GetChildId() string {
+	if x != nil {
+		return x.ChildId
+	}
+	return ""
+}
+
+func (x *RunCommand_Make) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+func (x *RunCommand_Make) GetReplaces() uint32 {
+	if x != nil && x.Replaces != nil {
+		return *x.Replaces
+	}
+	return 0
+}
+
+type RunCommand_Fail struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Error *Run_Error             `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	// The error is the run's own cancellation.
+	Cancelled bool `protobuf:"varint,2,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	// The calls and children that `retry` sends again: the one whose error this is, and those that have failed without
+	// the function getting their errors, unless they are detached or have lost a `first`.
+	Unhandled []uint32 `protobuf:"varint,3,rep,packed,name=unhandled,proto3" json:"unhandled,omitempty"`
+	// The function has made further entries after it got this error from a call or a child.
+	MadeLaterEntries bool `protobuf:"varint,4,opt,name=made_later_entries,json=madeLaterEntries,proto3" json:"made_later_entries,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *RunCommand_Fail) Reset() {
+	*x = RunCommand_Fail{}
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunCommand_Fail) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunCommand_Fail) ProtoMessage() {}
+
+func (x *RunCommand_Fail) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunCommand_Fail.ProtoReflect.Descriptor instead.
+func (*RunCommand_Fail) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{5, 1}
+}
+
+func (x *RunCommand_Fail) GetError() *Run_Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *RunCommand_Fail) GetCancelled() bool {
+	if x != nil {
+		return x.Cancelled
+	}
+	return false
+}
+
+func (x *RunCommand_Fail) GetUnhandled() []uint32 {
+	if x != nil {
+		return x.Unhandled
+	}
+	return nil
+}
+
+func (x *RunCommand_Fail) GetMadeLaterEntries() bool {
+	if x != nil {
+		return x.MadeLaterEntries
+	}
+	return false
+}
+
+type RunCommand_Restart struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	InputJson string                 `protobuf:"bytes,1,opt,name=input_json,json=inputJson,proto3" json:"input_json,omitempty"`
+	// The waits whose outcomes the function has not got. Their signals become unread again.
+	UnreadWaits   []uint32 `protobuf:"varint,2,rep,packed,name=unread_waits,json=unreadWaits,proto3" json:"unread_waits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunCommand_Restart) Reset() {
+	*x = RunCommand_Restart{}
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunCommand_Restart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunCommand_Restart) ProtoMessage() {}
+
+func (x *RunCommand_Restart) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunCommand_Restart.ProtoReflect.Descriptor instead.
+func (*RunCommand_Restart) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{5, 2}
+}
+
+func (x *RunCommand_Restart) GetInputJson() string {
+	if x != nil {
+		return x.InputJson
+	}
+	return ""
+}
+
+func (x *RunCommand_Restart) GetUnreadWaits() []uint32 {
+	if x != nil {
+		return x.UnreadWaits
+	}
+	return nil
+}
+
 type InvocationResult_Send struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In `sends`, a durable actor; in `tells`, any virtual actor.
@@ -883,7 +1624,7 @@ type InvocationResult_Send struct {
 
 func (x *InvocationResult_Send) Reset() {
 	*x = InvocationResult_Send{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[9]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -895,7 +1636,7 @@ func (x *InvocationResult_Send) String() string {
 func (*InvocationResult_Send) ProtoMessage() {}
 
 func (x *InvocationResult_Send) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[9]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -908,7 +1649,7 @@ func (x *InvocationResult_Send) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationResult_Send.ProtoReflect.Descriptor instead.
 func (*InvocationResult_Send) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4, 0}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *InvocationResult_Send) GetActor() string {
@@ -975,7 +1716,7 @@ type InvocationResult_Reminder struct {
 
 func (x *InvocationResult_Reminder) Reset() {
 	*x = InvocationResult_Reminder{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[10]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -987,7 +1728,7 @@ func (x *InvocationResult_Reminder) String() string {
 func (*InvocationResult_Reminder) ProtoMessage() {}
 
 func (x *InvocationResult_Reminder) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[10]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1000,7 +1741,7 @@ func (x *InvocationResult_Reminder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationResult_Reminder.ProtoReflect.Descriptor instead.
 func (*InvocationResult_Reminder) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4, 1}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{6, 1}
 }
 
 func (x *InvocationResult_Reminder) GetName() string {
@@ -1126,14 +1867,20 @@ type InvocationResult_Turn struct {
 	Booking []byte `protobuf:"bytes,15,opt,name=booking,proto3" json:"booking,omitempty"`
 	// With `code`: what a caller without the inspect permission gets in place of `error`. It is the text that the
 	// handler chose, without causes. If it is empty, such a caller gets "internal error" and the message's ID.
-	PublicError   *string `protobuf:"bytes,16,opt,name=public_error,json=publicError,proto3,oneof" json:"public_error,omitempty"`
+	PublicError *string `protobuf:"bytes,16,opt,name=public_error,json=publicError,proto3,oneof" json:"public_error,omitempty"`
+	// For a workflow's run, in place of a reply and effects. At most 300, with 512 KiB of JSON unless there is only one.
+	Commands []*RunCommand `protobuf:"bytes,17,rep,name=commands,proto3" json:"commands,omitempty"`
+	// The commands that did not fit follow in the next turn.
+	MoreCommands bool `protobuf:"varint,18,opt,name=more_commands,json=moreCommands,proto3" json:"more_commands,omitempty"`
+	// With `code`, for a step: the class of its error, which the workflow gets as Run.Error.type. At most 128 bytes.
+	ErrorType     string `protobuf:"bytes,19,opt,name=error_type,json=errorType,proto3" json:"error_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InvocationResult_Turn) Reset() {
 	*x = InvocationResult_Turn{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[11]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1892,7 @@ func (x *InvocationResult_Turn) String() string {
 func (*InvocationResult_Turn) ProtoMessage() {}
 
 func (x *InvocationResult_Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[11]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1905,7 @@ func (x *InvocationResult_Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationResult_Turn.ProtoReflect.Descriptor instead.
 func (*InvocationResult_Turn) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4, 2}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{6, 2}
 }
 
 func (x *InvocationResult_Turn) GetCode() int32 {
@@ -1273,18 +2020,39 @@ func (x *InvocationResult_Turn) GetPublicError() string {
 	return ""
 }
 
+func (x *InvocationResult_Turn) GetCommands() []*RunCommand {
+	if x != nil {
+		return x.Commands
+	}
+	return nil
+}
+
+func (x *InvocationResult_Turn) GetMoreCommands() bool {
+	if x != nil {
+		return x.MoreCommands
+	}
+	return false
+}
+
+func (x *InvocationResult_Turn) GetErrorType() string {
+	if x != nil {
+		return x.ErrorType
+	}
+	return ""
+}
+
 var File_troupe_actor_v1_host_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\n" +
-	"\x1atroupe/actor/v1/host.proto\x12\x0ftroupe.actor.v1\"\xf8\x01\n" +
+	"\x1atroupe/actor/v1/host.proto\x12\x0ftroupe.actor.v1\x1a\x1dtroupe/actor/v1/virtual.proto\"\xf8\x01\n" +
 	"\vRetryPolicy\x12!\n" +
 	"\fmax_attempts\x18\x01 \x01(\rR\vmaxAttempts\x12&\n" +
 	"\x0fmax_duration_ms\x18\x02 \x01(\x04R\rmaxDurationMs\x12,\n" +
 	"\x12initial_backoff_ms\x18\x03 \x01(\rR\x10initialBackoffMs\x12-\n" +
 	"\x12backoff_multiplier\x18\x04 \x01(\x01R\x11backoffMultiplier\x12$\n" +
 	"\x0emax_backoff_ms\x18\x05 \x01(\rR\fmaxBackoffMs\x12\x1b\n" +
-	"\tno_jitter\x18\x06 \x01(\bR\bnoJitter\"\xb3\x06\n" +
+	"\tno_jitter\x18\x06 \x01(\bR\bnoJitter\"\xdd\x06\n" +
 	"\vHostRequest\x125\n" +
 	"\x04open\x18\x01 \x01(\v2!.troupe.actor.v1.HostRequest.OpenR\x04open\x12;\n" +
 	"\aresults\x18\x02 \x03(\v2!.troupe.actor.v1.InvocationResultR\aresults\x12\x14\n" +
@@ -1295,7 +2063,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x06Method\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12\x1a\n" +
-	"\binternal\x18\x03 \x01(\bR\binternal\x1a\xc5\x02\n" +
+	"\binternal\x18\x03 \x01(\bR\binternal\x1a\xef\x02\n" +
 	"\x04Type\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\bR\adurable\x12%\n" +
@@ -1304,7 +2072,8 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0fidle_timeout_ms\x18\x05 \x01(\rR\ridleTimeoutMs\x12&\n" +
 	"\x0fturn_timeout_ms\x18\x06 \x01(\rR\rturnTimeoutMs\x122\n" +
 	"\x05retry\x18\a \x01(\v2\x1c.troupe.actor.v1.RetryPolicyR\x05retry\x12%\n" +
-	"\x0einbox_capacity\x18\b \x01(\rR\rinboxCapacity\x1ay\n" +
+	"\x0einbox_capacity\x18\b \x01(\rR\rinboxCapacity\x12(\n" +
+	"\x10workflow_keep_ms\x18\t \x01(\x04R\x0eworkflowKeepMs\x1ay\n" +
 	"\x04Open\x127\n" +
 	"\x05types\x18\x01 \x03(\v2!.troupe.actor.v1.HostRequest.TypeR\x05types\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12 \n" +
@@ -1318,7 +2087,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\vinvocations\x18\x03 \x03(\v2\x1b.troupe.actor.v1.InvocationR\vinvocations\x126\n" +
 	"\x17accepts_partial_results\x18\x04 \x01(\bR\x15acceptsPartialResults\x12)\n" +
 	"\x10accepts_requests\x18\x05 \x01(\bR\x0facceptsRequests\x12.\n" +
-	"\x13accepts_job_options\x18\x06 \x01(\bR\x11acceptsJobOptions\"\xe8\x04\n" +
+	"\x13accepts_job_options\x18\x06 \x01(\bR\x11acceptsJobOptions\"\x9f\x05\n" +
 	"\n" +
 	"Invocation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -1329,7 +2098,8 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x05 \x01(\rR\rschemaVersion\x12\x18\n" +
 	"\aversion\x18\x06 \x01(\x04R\aversion\x12\x17\n" +
 	"\atime_ms\x18\a \x01(\x03R\x06timeMs\x126\n" +
-	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\xe6\x02\n" +
+	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x125\n" +
+	"\ahistory\x18\t \x01(\v2\x1b.troupe.actor.v1.RunHistoryR\ahistory\x1a\xe6\x02\n" +
 	"\x04Turn\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04json\x18\x02 \x01(\tR\x04json\x12\x16\n" +
@@ -1348,7 +2118,66 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\aattempt\x18\v \x01(\rR\aattempt\x12\x1d\n" +
 	"\abooking\x18\f \x01(\fH\x00R\abooking\x88\x01\x01B\n" +
 	"\n" +
-	"\b_booking\"\xf8\b\n" +
+	"\b_booking\"\xa8\x06\n" +
+	"\n" +
+	"RunHistory\x12C\n" +
+	"\tbeginning\x18\x01 \x01(\v2%.troupe.actor.v1.RunHistory.BeginningR\tbeginning\x12;\n" +
+	"\aentries\x18\x02 \x03(\v2!.troupe.actor.v1.RunHistory.EntryR\aentries\x12?\n" +
+	"\boutcomes\x18\x03 \x03(\v2#.troupe.actor.v1.RunHistory.OutcomeR\boutcomes\x1a\xa2\x01\n" +
+	"\tBeginning\x12\x17\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12\x1d\n" +
+	"\n" +
+	"input_json\x18\x02 \x01(\tR\tinputJson\x12\x15\n" +
+	"\x06is_new\x18\x03 \x01(\bR\x05isNew\x120\n" +
+	"\x11replayed_outcomes\x18\x04 \x01(\rH\x00R\x10replayedOutcomes\x88\x01\x01B\x14\n" +
+	"\x12_replayed_outcomes\x1a\xd1\x01\n" +
+	"\x05Entry\x123\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1f.troupe.actor.v1.Run.Entry.KindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12#\n" +
+	"\rargument_hash\x18\x03 \x01(\x06R\fargumentHash\x12\x16\n" +
+	"\x06unsent\x18\x04 \x01(\bR\x06unsent\x12\x1c\n" +
+	"\tconverted\x18\x05 \x01(\bR\tconverted\x12$\n" +
+	"\x0eraised_at_call\x18\x06 \x01(\bR\fraisedAtCall\x1a\xdd\x01\n" +
+	"\aOutcome\x12\x14\n" +
+	"\x05entry\x18\x01 \x01(\rR\x05entry\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x12\n" +
+	"\x04json\x18\x03 \x01(\tR\x04json\x12\x1b\n" +
+	"\ttimed_out\x18\x04 \x01(\bR\btimedOut\x120\n" +
+	"\x05error\x18\x05 \x01(\v2\x1a.troupe.actor.v1.Run.ErrorR\x05error\x12\"\n" +
+	"\fcancellation\x18\x06 \x01(\rR\fcancellation\x12\x1c\n" +
+	"\tconverted\x18\a \x01(\bR\tconverted\"\xfd\x06\n" +
+	"\n" +
+	"RunCommand\x126\n" +
+	"\x04make\x18\x01 \x01(\v2 .troupe.actor.v1.RunCommand.MakeH\x00R\x04make\x12\x18\n" +
+	"\x06raised\x18\x02 \x01(\rH\x00R\x06raised\x12%\n" +
+	"\rprogress_json\x18\x03 \x01(\tH\x00R\fprogressJson\x12!\n" +
+	"\vreturn_json\x18\x04 \x01(\tH\x00R\n" +
+	"returnJson\x126\n" +
+	"\x04fail\x18\x05 \x01(\v2 .troupe.actor.v1.RunCommand.FailH\x00R\x04fail\x12?\n" +
+	"\arestart\x18\x06 \x01(\v2#.troupe.actor.v1.RunCommand.RestartH\x00R\arestart\x1a\xdc\x02\n" +
+	"\x04Make\x12\x14\n" +
+	"\x05entry\x18\x01 \x01(\rR\x05entry\x123\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x1f.troupe.actor.v1.Run.Entry.KindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12#\n" +
+	"\rargument_json\x18\x04 \x01(\tR\fargumentJson\x12#\n" +
+	"\rargument_hash\x18\x05 \x01(\x06R\fargumentHash\x12%\n" +
+	"\x0eoversize_bytes\x18\x06 \x01(\x04R\roversizeBytes\x12 \n" +
+	"\vcompensates\x18\a \x01(\bR\vcompensates\x12\x19\n" +
+	"\bchild_id\x18\b \x01(\tR\achildId\x12\x19\n" +
+	"\buntil_ms\x18\t \x01(\x03R\auntilMs\x12\x1f\n" +
+	"\breplaces\x18\n" +
+	" \x01(\rH\x00R\breplaces\x88\x01\x01B\v\n" +
+	"\t_replaces\x1a\xa2\x01\n" +
+	"\x04Fail\x120\n" +
+	"\x05error\x18\x01 \x01(\v2\x1a.troupe.actor.v1.Run.ErrorR\x05error\x12\x1c\n" +
+	"\tcancelled\x18\x02 \x01(\bR\tcancelled\x12\x1c\n" +
+	"\tunhandled\x18\x03 \x03(\rR\tunhandled\x12,\n" +
+	"\x12made_later_entries\x18\x04 \x01(\bR\x10madeLaterEntries\x1aK\n" +
+	"\aRestart\x12\x1d\n" +
+	"\n" +
+	"input_json\x18\x01 \x01(\tR\tinputJson\x12!\n" +
+	"\funread_waits\x18\x02 \x03(\rR\vunreadWaitsB\t\n" +
+	"\acommand\"\xf5\t\n" +
 	"\x10InvocationResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12<\n" +
 	"\x05turns\x18\x02 \x03(\v2&.troupe.actor.v1.InvocationResult.TurnR\x05turns\x12\x1f\n" +
@@ -1372,7 +2201,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x04cron\x18\x06 \x01(\tH\x00R\x04cron\x12\x12\n" +
 	"\x04zone\x18\a \x01(\tR\x04zoneB\n" +
 	"\n" +
-	"\bschedule\x1a\xf9\x04\n" +
+	"\bschedule\x1a\xf6\x05\n" +
 	"\x04Turn\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1392,7 +2221,11 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\rdeletes_actor\x18\r \x01(\bR\fdeletesActor\x12%\n" +
 	"\x0einvalid_result\x18\x0e \x01(\bR\rinvalidResult\x12\x18\n" +
 	"\abooking\x18\x0f \x01(\fR\abooking\x12&\n" +
-	"\fpublic_error\x18\x10 \x01(\tH\x00R\vpublicError\x88\x01\x01B\x0f\n" +
+	"\fpublic_error\x18\x10 \x01(\tH\x00R\vpublicError\x88\x01\x01\x127\n" +
+	"\bcommands\x18\x11 \x03(\v2\x1b.troupe.actor.v1.RunCommandR\bcommands\x12#\n" +
+	"\rmore_commands\x18\x12 \x01(\bR\fmoreCommands\x12\x1d\n" +
+	"\n" +
+	"error_type\x18\x13 \x01(\tR\terrorTypeB\x0f\n" +
 	"\r_public_error2V\n" +
 	"\vHostService\x12G\n" +
 	"\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x010\x01B\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
@@ -1409,40 +2242,62 @@ func file_troupe_actor_v1_host_proto_rawDescGZIP() []byte {
 	return file_troupe_actor_v1_host_proto_rawDescData
 }
 
-var file_troupe_actor_v1_host_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_troupe_actor_v1_host_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_troupe_actor_v1_host_proto_goTypes = []any{
 	(*RetryPolicy)(nil),               // 0: troupe.actor.v1.RetryPolicy
 	(*HostRequest)(nil),               // 1: troupe.actor.v1.HostRequest
 	(*HostResponse)(nil),              // 2: troupe.actor.v1.HostResponse
 	(*Invocation)(nil),                // 3: troupe.actor.v1.Invocation
-	(*InvocationResult)(nil),          // 4: troupe.actor.v1.InvocationResult
-	(*HostRequest_Method)(nil),        // 5: troupe.actor.v1.HostRequest.Method
-	(*HostRequest_Type)(nil),          // 6: troupe.actor.v1.HostRequest.Type
-	(*HostRequest_Open)(nil),          // 7: troupe.actor.v1.HostRequest.Open
-	(*Invocation_Turn)(nil),           // 8: troupe.actor.v1.Invocation.Turn
-	(*InvocationResult_Send)(nil),     // 9: troupe.actor.v1.InvocationResult.Send
-	(*InvocationResult_Reminder)(nil), // 10: troupe.actor.v1.InvocationResult.Reminder
-	(*InvocationResult_Turn)(nil),     // 11: troupe.actor.v1.InvocationResult.Turn
+	(*RunHistory)(nil),                // 4: troupe.actor.v1.RunHistory
+	(*RunCommand)(nil),                // 5: troupe.actor.v1.RunCommand
+	(*InvocationResult)(nil),          // 6: troupe.actor.v1.InvocationResult
+	(*HostRequest_Method)(nil),        // 7: troupe.actor.v1.HostRequest.Method
+	(*HostRequest_Type)(nil),          // 8: troupe.actor.v1.HostRequest.Type
+	(*HostRequest_Open)(nil),          // 9: troupe.actor.v1.HostRequest.Open
+	(*Invocation_Turn)(nil),           // 10: troupe.actor.v1.Invocation.Turn
+	(*RunHistory_Beginning)(nil),      // 11: troupe.actor.v1.RunHistory.Beginning
+	(*RunHistory_Entry)(nil),          // 12: troupe.actor.v1.RunHistory.Entry
+	(*RunHistory_Outcome)(nil),        // 13: troupe.actor.v1.RunHistory.Outcome
+	(*RunCommand_Make)(nil),           // 14: troupe.actor.v1.RunCommand.Make
+	(*RunCommand_Fail)(nil),           // 15: troupe.actor.v1.RunCommand.Fail
+	(*RunCommand_Restart)(nil),        // 16: troupe.actor.v1.RunCommand.Restart
+	(*InvocationResult_Send)(nil),     // 17: troupe.actor.v1.InvocationResult.Send
+	(*InvocationResult_Reminder)(nil), // 18: troupe.actor.v1.InvocationResult.Reminder
+	(*InvocationResult_Turn)(nil),     // 19: troupe.actor.v1.InvocationResult.Turn
+	(Run_Entry_Kind)(0),               // 20: troupe.actor.v1.Run.Entry.Kind
+	(*Run_Error)(nil),                 // 21: troupe.actor.v1.Run.Error
 }
 var file_troupe_actor_v1_host_proto_depIdxs = []int32{
-	7,  // 0: troupe.actor.v1.HostRequest.open:type_name -> troupe.actor.v1.HostRequest.Open
-	4,  // 1: troupe.actor.v1.HostRequest.results:type_name -> troupe.actor.v1.InvocationResult
+	9,  // 0: troupe.actor.v1.HostRequest.open:type_name -> troupe.actor.v1.HostRequest.Open
+	6,  // 1: troupe.actor.v1.HostRequest.results:type_name -> troupe.actor.v1.InvocationResult
 	3,  // 2: troupe.actor.v1.HostResponse.invocations:type_name -> troupe.actor.v1.Invocation
-	8,  // 3: troupe.actor.v1.Invocation.turns:type_name -> troupe.actor.v1.Invocation.Turn
-	11, // 4: troupe.actor.v1.InvocationResult.turns:type_name -> troupe.actor.v1.InvocationResult.Turn
-	5,  // 5: troupe.actor.v1.HostRequest.Type.methods:type_name -> troupe.actor.v1.HostRequest.Method
-	0,  // 6: troupe.actor.v1.HostRequest.Type.retry:type_name -> troupe.actor.v1.RetryPolicy
-	6,  // 7: troupe.actor.v1.HostRequest.Open.types:type_name -> troupe.actor.v1.HostRequest.Type
-	9,  // 8: troupe.actor.v1.InvocationResult.Turn.sends:type_name -> troupe.actor.v1.InvocationResult.Send
-	10, // 9: troupe.actor.v1.InvocationResult.Turn.reminders:type_name -> troupe.actor.v1.InvocationResult.Reminder
-	9,  // 10: troupe.actor.v1.InvocationResult.Turn.tells:type_name -> troupe.actor.v1.InvocationResult.Send
-	1,  // 11: troupe.actor.v1.HostService.Host:input_type -> troupe.actor.v1.HostRequest
-	2,  // 12: troupe.actor.v1.HostService.Host:output_type -> troupe.actor.v1.HostResponse
-	12, // [12:13] is the sub-list for method output_type
-	11, // [11:12] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	10, // 3: troupe.actor.v1.Invocation.turns:type_name -> troupe.actor.v1.Invocation.Turn
+	4,  // 4: troupe.actor.v1.Invocation.history:type_name -> troupe.actor.v1.RunHistory
+	11, // 5: troupe.actor.v1.RunHistory.beginning:type_name -> troupe.actor.v1.RunHistory.Beginning
+	12, // 6: troupe.actor.v1.RunHistory.entries:type_name -> troupe.actor.v1.RunHistory.Entry
+	13, // 7: troupe.actor.v1.RunHistory.outcomes:type_name -> troupe.actor.v1.RunHistory.Outcome
+	14, // 8: troupe.actor.v1.RunCommand.make:type_name -> troupe.actor.v1.RunCommand.Make
+	15, // 9: troupe.actor.v1.RunCommand.fail:type_name -> troupe.actor.v1.RunCommand.Fail
+	16, // 10: troupe.actor.v1.RunCommand.restart:type_name -> troupe.actor.v1.RunCommand.Restart
+	19, // 11: troupe.actor.v1.InvocationResult.turns:type_name -> troupe.actor.v1.InvocationResult.Turn
+	7,  // 12: troupe.actor.v1.HostRequest.Type.methods:type_name -> troupe.actor.v1.HostRequest.Method
+	0,  // 13: troupe.actor.v1.HostRequest.Type.retry:type_name -> troupe.actor.v1.RetryPolicy
+	8,  // 14: troupe.actor.v1.HostRequest.Open.types:type_name -> troupe.actor.v1.HostRequest.Type
+	20, // 15: troupe.actor.v1.RunHistory.Entry.kind:type_name -> troupe.actor.v1.Run.Entry.Kind
+	21, // 16: troupe.actor.v1.RunHistory.Outcome.error:type_name -> troupe.actor.v1.Run.Error
+	20, // 17: troupe.actor.v1.RunCommand.Make.kind:type_name -> troupe.actor.v1.Run.Entry.Kind
+	21, // 18: troupe.actor.v1.RunCommand.Fail.error:type_name -> troupe.actor.v1.Run.Error
+	17, // 19: troupe.actor.v1.InvocationResult.Turn.sends:type_name -> troupe.actor.v1.InvocationResult.Send
+	18, // 20: troupe.actor.v1.InvocationResult.Turn.reminders:type_name -> troupe.actor.v1.InvocationResult.Reminder
+	17, // 21: troupe.actor.v1.InvocationResult.Turn.tells:type_name -> troupe.actor.v1.InvocationResult.Send
+	5,  // 22: troupe.actor.v1.InvocationResult.Turn.commands:type_name -> troupe.actor.v1.RunCommand
+	1,  // 23: troupe.actor.v1.HostService.Host:input_type -> troupe.actor.v1.HostRequest
+	2,  // 24: troupe.actor.v1.HostService.Host:output_type -> troupe.actor.v1.HostResponse
+	24, // [24:25] is the sub-list for method output_type
+	23, // [23:24] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_troupe_actor_v1_host_proto_init() }
@@ -1450,21 +2305,32 @@ func file_troupe_actor_v1_host_proto_init() {
 	if File_troupe_actor_v1_host_proto != nil {
 		return
 	}
+	file_troupe_actor_v1_virtual_proto_init()
 	file_troupe_actor_v1_host_proto_msgTypes[1].OneofWrappers = []any{}
-	file_troupe_actor_v1_host_proto_msgTypes[8].OneofWrappers = []any{}
-	file_troupe_actor_v1_host_proto_msgTypes[10].OneofWrappers = []any{
+	file_troupe_actor_v1_host_proto_msgTypes[5].OneofWrappers = []any{
+		(*RunCommand_Make_)(nil),
+		(*RunCommand_Raised)(nil),
+		(*RunCommand_ProgressJson)(nil),
+		(*RunCommand_ReturnJson)(nil),
+		(*RunCommand_Fail_)(nil),
+		(*RunCommand_Restart_)(nil),
+	}
+	file_troupe_actor_v1_host_proto_msgTypes[10].OneofWrappers = []any{}
+	file_troupe_actor_v1_host_proto_msgTypes[11].OneofWrappers = []any{}
+	file_troupe_actor_v1_host_proto_msgTypes[14].OneofWrappers = []any{}
+	file_troupe_actor_v1_host_proto_msgTypes[18].OneofWrappers = []any{
 		(*InvocationResult_Reminder_AtMs)(nil),
 		(*InvocationResult_Reminder_EveryMs)(nil),
 		(*InvocationResult_Reminder_Cron)(nil),
 	}
-	file_troupe_actor_v1_host_proto_msgTypes[11].OneofWrappers = []any{}
+	file_troupe_actor_v1_host_proto_msgTypes[19].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_actor_v1_host_proto_rawDesc), len(file_troupe_actor_v1_host_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,10 +27,10 @@ type Run_Status int32
 
 const (
 	Run_STATUS_UNSPECIFIED Run_Status = 0
-	// It has not started: only signals have arrived, or its first message still waits for a worker.
+	// It has not started: only signals have arrived.
 	Run_PENDING Run_Status = 1
 	Run_RUNNING Run_Status = 2
-	// The remaining three are final.
+	// The remaining three are final, unless `retry` continues a failed run.
 	Run_COMPLETED Run_Status = 3
 	Run_FAILED    Run_Status = 4
 	Run_CANCELLED Run_Status = 5
@@ -91,6 +91,7 @@ const (
 	Run_Entry_SIGNAL           Run_Entry_Kind = 2
 	Run_Entry_SLEEP            Run_Entry_Kind = 3
 	Run_Entry_CHANGED          Run_Entry_Kind = 4
+	Run_Entry_CHILD            Run_Entry_Kind = 5
 )
 
 // Enum value maps for Run_Entry_Kind.
@@ -101,6 +102,7 @@ var (
 		2: "SIGNAL",
 		3: "SLEEP",
 		4: "CHANGED",
+		5: "CHILD",
 	}
 	Run_Entry_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -108,6 +110,7 @@ var (
 		"SIGNAL":           2,
 		"SLEEP":            3,
 		"CHANGED":          4,
+		"CHILD":            5,
 	}
 )
 
@@ -2217,8 +2220,15 @@ type Run struct {
 	UnreadSignals []*Run_Signal `protobuf:"bytes,10,rep,name=unread_signals,json=unreadSignals,proto3" json:"unread_signals,omitempty"`
 	// A `cancel` has arrived. The function may still be running, or may have caught the cancellation.
 	CancelRequested bool `protobuf:"varint,11,opt,name=cancel_requested,json=cancelRequested,proto3" json:"cancel_requested,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// What the function has last given to `set_progress`.
+	ProgressJson string `protobuf:"bytes,12,opt,name=progress_json,json=progressJson,proto3" json:"progress_json,omitempty"`
+	// The run that waits for this one as its child; empty if there is none.
+	Parent string `protobuf:"bytes,13,opt,name=parent,proto3" json:"parent,omitempty"`
+	// Only from ListRuns, for a RUNNING run: why its function, or else its oldest open step, has failed or cannot run.
+	// Without the permission `inspect`, a text that only names the missing permission replaces the error.
+	StuckError    string `protobuf:"bytes,14,opt,name=stuck_error,json=stuckError,proto3" json:"stuck_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Run) Reset() {
@@ -2326,6 +2336,27 @@ func (x *Run) GetCancelRequested() bool {
 		return x.CancelRequested
 	}
 	return false
+}
+
+func (x *Run) GetProgressJson() string {
+	if x != nil {
+		return x.ProgressJson
+	}
+	return ""
+}
+
+func (x *Run) GetParent() string {
+	if x != nil {
+		return x.Parent
+	}
+	return ""
+}
+
+func (x *Run) GetStuckError() string {
+	if x != nil {
+		return x.StuckError
+	}
+	return ""
 }
 
 type GetRunRequest struct {
@@ -2515,7 +2546,7 @@ type ListRunsRequest struct {
 	Type string `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
 	// Only the runs with one of these; if empty, all.
 	Statuses []Run_Status `protobuf:"varint,2,rep,packed,name=statuses,proto3,enum=troupe.actor.v1.Run_Status" json:"statuses,omitempty"`
-	// The largest number of runs that the node examines for a page. 0 and values above 100 mean 100.
+	// The largest number of runs in a page. 0 and values above 100 mean 100.
 	PageSize uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// A next_page_token of an earlier answer; empty for the first page.
 	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
@@ -2583,8 +2614,7 @@ func (x *ListRunsRequest) GetPageToken() string {
 
 type ListRunsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each has only `actor`, `status`, `started_ms`, `ended_ms`, `epoch`, `error` and `cancel_requested`. Any page may be
-	// short or empty.
+	// They lack their input, result, entries and signals. Any page may be short or empty.
 	Runs []*Run `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
 	// The token of the next page; empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -2949,8 +2979,12 @@ func (x *ReadEventsResponse_Entry) GetEvent() *StoredPayload {
 type Run_Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A gRPC status code, never OK. It is CANCELLED for a cancelled run, and for an entry that the cancellation ended.
-	Code          int32  `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
-	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Code    int32  `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// The class of the error that a step or the function has raised, such as "CardDeclined"; empty if it is not known.
+	Type string `protobuf:"bytes,3,opt,name=type,proto3" json:"type,omitempty"`
+	// For a call's error: false only if no attempt of the step has begun, apart from those that a rate limit put off.
+	MayHaveRun    bool `protobuf:"varint,4,opt,name=may_have_run,json=mayHaveRun,proto3" json:"may_have_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2999,11 +3033,25 @@ func (x *Run_Error) GetMessage() string {
 	return ""
 }
 
-// A call, wait, sleep or change marker that the function has made.
+func (x *Run_Error) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Run_Error) GetMayHaveRun() bool {
+	if x != nil {
+		return x.MayHaveRun
+	}
+	return false
+}
+
+// A call, child, wait, sleep or change marker that the function has made.
 type Run_Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  Run_Entry_Kind         `protobuf:"varint,1,opt,name=kind,proto3,enum=troupe.actor.v1.Run_Entry_Kind" json:"kind,omitempty"`
-	// "GROUP.STEP", or the name of the signal or marker. Empty for a sleep.
+	// "GROUP.STEP", or the name of the child's workflow, the signal or the marker. Empty for a sleep.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// When a sleep ends, or a wait times out. 0 for a wait without a timeout.
 	UntilMs int64 `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
@@ -3011,12 +3059,20 @@ type Run_Entry struct {
 	DoneMs int64 `protobuf:"varint,4,opt,name=done_ms,json=doneMs,proto3" json:"done_ms,omitempty"`
 	// A call whose request has not been sent yet.
 	Unsent bool `protobuf:"varint,5,opt,name=unsent,proto3" json:"unsent,omitempty"`
-	// A finished entry has at most one of the remaining three.
+	// A finished entry has at most one of the next three.
 	TimedOut bool `protobuf:"varint,6,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
-	// A step's result or a signal's value. Needs `inspect`.
+	// The result of a step or a child, or a signal's value. Needs `inspect`.
 	ResultJson string `protobuf:"bytes,7,opt,name=result_json,json=resultJson,proto3" json:"result_json,omitempty"`
 	// Its `message` needs `inspect`.
-	Error         *Run_Error `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Run_Error `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	// The run of a CHILD, as WORKFLOW:ID.
+	Child string `protobuf:"bytes,9,opt,name=child,proto3" json:"child,omitempty"`
+	// The call or child undoes earlier work, or follows an error. No cancellation ends it.
+	Compensates bool `protobuf:"varint,10,opt,name=compensates,proto3" json:"compensates,omitempty"`
+	// A cancellation has been passed on to its step or child.
+	Withdrawn bool `protobuf:"varint,11,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"`
+	// The wait has lost a `first`, and a later wait for the same name has taken its place.
+	Replaced      bool `protobuf:"varint,12,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3105,6 +3161,34 @@ func (x *Run_Entry) GetError() *Run_Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *Run_Entry) GetChild() string {
+	if x != nil {
+		return x.Child
+	}
+	return ""
+}
+
+func (x *Run_Entry) GetCompensates() bool {
+	if x != nil {
+		return x.Compensates
+	}
+	return false
+}
+
+func (x *Run_Entry) GetWithdrawn() bool {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return false
+}
+
+func (x *Run_Entry) GetReplaced() bool {
+	if x != nil {
+		return x.Replaced
+	}
+	return false
 }
 
 type Run_Signal struct {
@@ -3443,7 +3527,7 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x10ThrottleResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\rR\x06waitMs\x12\x18\n" +
-	"\abooking\x18\x03 \x01(\fR\abooking\"\xec\a\n" +
+	"\abooking\x18\x03 \x01(\fR\abooking\"\xfd\t\n" +
 	"\x03Run\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x123\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x1b.troupe.actor.v1.Run.StatusR\x06status\x12\x1d\n" +
@@ -3459,10 +3543,17 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\aentries\x18\t \x03(\v2\x1a.troupe.actor.v1.Run.EntryR\aentries\x12B\n" +
 	"\x0eunread_signals\x18\n" +
 	" \x03(\v2\x1b.troupe.actor.v1.Run.SignalR\runreadSignals\x12)\n" +
-	"\x10cancel_requested\x18\v \x01(\bR\x0fcancelRequested\x1a5\n" +
+	"\x10cancel_requested\x18\v \x01(\bR\x0fcancelRequested\x12#\n" +
+	"\rprogress_json\x18\f \x01(\tR\fprogressJson\x12\x16\n" +
+	"\x06parent\x18\r \x01(\tR\x06parent\x12\x1f\n" +
+	"\vstuck_error\x18\x0e \x01(\tR\n" +
+	"stuckError\x1ak\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\x1a\xd8\x02\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
+	"\x04type\x18\x03 \x01(\tR\x04type\x12 \n" +
+	"\fmay_have_run\x18\x04 \x01(\bR\n" +
+	"mayHaveRun\x1a\xd5\x03\n" +
 	"\x05Entry\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.troupe.actor.v1.Run.Entry.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
@@ -3472,14 +3563,20 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\ttimed_out\x18\x06 \x01(\bR\btimedOut\x12\x1f\n" +
 	"\vresult_json\x18\a \x01(\tR\n" +
 	"resultJson\x120\n" +
-	"\x05error\x18\b \x01(\v2\x1a.troupe.actor.v1.Run.ErrorR\x05error\"J\n" +
+	"\x05error\x18\b \x01(\v2\x1a.troupe.actor.v1.Run.ErrorR\x05error\x12\x14\n" +
+	"\x05child\x18\t \x01(\tR\x05child\x12 \n" +
+	"\vcompensates\x18\n" +
+	" \x01(\bR\vcompensates\x12\x1c\n" +
+	"\twithdrawn\x18\v \x01(\bR\twithdrawn\x12\x1a\n" +
+	"\breplaced\x18\f \x01(\bR\breplaced\"U\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04CALL\x10\x01\x12\n" +
 	"\n" +
 	"\x06SIGNAL\x10\x02\x12\t\n" +
 	"\x05SLEEP\x10\x03\x12\v\n" +
-	"\aCHANGED\x10\x04\x1a;\n" +
+	"\aCHANGED\x10\x04\x12\t\n" +
+	"\x05CHILD\x10\x05\x1a;\n" +
 	"\x06Signal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +

@@ -7,8 +7,13 @@ import "errors"
 // moment. Such an error says nothing about the application's data.
 var ErrInfrastructure = errors.New("the call got no final answer")
 
-// UnusableState is the error of a handler that cannot work with its actor's state. The worker reports it like a state
-// that it cannot decode, so the node keeps the message and tries other workers.
-type UnusableState struct{ Reason string }
+// Mismatch says that a workflow's function does not fit its run's history. The worker reports it like a state that it
+// cannot decode, so the node tries other workers.
+type Mismatch struct{ Reason string }
 
-func (e *UnusableState) Error() string { return e.Reason }
+func (e *Mismatch) Error() string { return e.Reason }
+
+// Undecodable says that an argument does not fit this worker's handler, or an input its function. It may fit another's.
+type Undecodable struct{ Reason string }
+
+func (e *Undecodable) Error() string { return e.Reason }

@@ -18,43 +18,26 @@ const (
 	maxValueDepth = 10000
 )
 
+// Encoded is a text from Encode. Passed to Encode again as the whole value, it costs nothing.
+type Encoded string
+
 // Encode checks and encodes a value. The path in its error begins with name.
 func Encode(name string, value any) (string, error) {
+	if text, is := value.(Encoded); is {
+		return string(text), nil
+	}
 	if flaw := (valueCheck{}).value(reflect.ValueOf(value), maxValueDepth); flaw != nil {
 		return "", errors.New(flaw.describe(name))
 	}
 	return Marshal(value)
 }
 
-// Prechecked marks a state of the SDK's own that embeds it. Its parts were checked as they arrived, so it is known to read
-// back as it is. Checking a workflow's whole log again in each turn would take most of the turn's time.
-type Prechecked struct{}
-
-func (Prechecked) markPrechecked() {}
-
-// IsPrechecked reports whether a state embeds Prechecked.
-func IsPrechecked(state any) bool {
-	_, marked := state.(interface{ markPrechecked() })
-	return marked
-}
-
 // EncodeState accepts the encoded parts, such as a json.RawMessage, that the stored text has already.
 func EncodeState(state any, stored string) (string, error) {
-	if IsPrechecked(state) {
-		return Marshal(state)
-	}
 	if flaw := (valueCheck{isState: true, stored: stored}).value(reflect.ValueOf(state), maxStateDepth); flaw != nil {
 		return "", errors.New(flaw.describe("state"))
 	}
 	return Marshal(state)
-}
-
-// CheckStatePart says why a state could not hold this text inside so many objects and arrays, or gives nil.
-func CheckStatePart(name, text string, depth int) error {
-	if flaw := (textCheck{text: text, uniqueKeys: true}).run(maxStateDepth - depth); flaw != nil {
-		return errors.New(flaw.describe(name))
-	}
-	return nil
 }
 
 // Marshal encodes without checks. It leaves <, > and & unescaped, since size limits count the text.
@@ -90,10 +73,7 @@ func Unmarshal(text string, target any) error {
 // UnmarshalState refuses a field that the state's type lacks, because the next write would erase it.
 func UnmarshalState(text string, state any) error {
 	decoder := json.NewDecoder(strings.NewReader(text))
-	// A workflow's state may have members that only the SDK of another language uses.
-	if !IsPrechecked(state) {
-		decoder.DisallowUnknownFields()
-	}
+	decoder.DisallowUnknownFields()
 	err := decodeAll(decoder, state)
 	// encoding/json has no type for this error.
 	if err != nil && strings.HasPrefix(err.Error(), "json: unknown field") {

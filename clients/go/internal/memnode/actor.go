@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/memrun"
 )
 
 // tests/kit_limits_test.py compares these with a node's limits.
@@ -32,6 +33,7 @@ const (
 	maxKeyBytes          = 256
 	maxCallDepth         = 16
 	maxStalls            = 600
+	stallPause           = time.Second
 	maxWaitForHandler    = time.Hour
 	keyRetention         = 24 * time.Hour
 	maxTypes             = 64
@@ -60,6 +62,8 @@ type actor struct {
 	deadLetters   []deadLetter
 	// The requests that it has sent, until they have an outcome.
 	requests []*message
+	// It is nil until an actor of a workflow gets a message.
+	run *actorRun
 
 	// A durable actor's queued messages, and how the first of them has fared.
 	inbox []*message
@@ -98,7 +102,7 @@ type message struct {
 	reminder             string
 	missedTicks          uint64
 	traceparent          string
-	isOutcome            bool
+	isOutcome, isReplay  bool
 	// The reminder with which it is removed. A replayed tick has none.
 	tickOf string
 	// The workers that could not decode the argument in this attempt.
@@ -106,6 +110,11 @@ type message struct {
 	// For a request. Without a timeout, the deadline is zero.
 	target, replyMethod, context string
 	deadline                     time.Time
+	// For a run's request to a step or a child: its entry, the attempts that may have had an effect, and whether no
+	// further one may begin.
+	step      *memrun.Call
+	attempts  int
+	withdrawn bool
 	// For a call.
 	call   *actorv1.Call
 	isAsk  bool
@@ -194,6 +203,9 @@ func (a *actor) dueTimes() []time.Time {
 	}
 	for _, request := range a.requests {
 		times = append(times, request.deadline)
+	}
+	if a.run != nil {
+		times = append(times, time.UnixMilli(a.run.DueMs()))
 	}
 	return times
 }

@@ -47,9 +47,10 @@ func (s callService) Ask(ctx context.Context, call *actorv1.Call) (*actorv1.Repl
 }
 
 func (s callService) Tell(ctx context.Context, call *actorv1.Call) (*actorv1.Accepted, error) {
+	var dropped bool
 	var f *failure
-	s.node.update(func() { f = s.node.acceptTell(messageOf(ctx, call)) })
-	return &actorv1.Accepted{}, f.err()
+	s.node.update(func() { dropped, f = s.node.acceptTell(messageOf(ctx, call)) })
+	return &actorv1.Accepted{Dropped: dropped}, f.err()
 }
 
 func (n *Node) targetOf(call *actorv1.Call) (*actor, *failure) {
@@ -86,7 +87,7 @@ func (n *Node) acceptAsk(m *message) (*actor, *failure) {
 	if f := n.enqueue(a, m); f != nil {
 		return nil, f
 	}
-	if len(callers) > 0 {
+	if len(callers) > 0 && !n.isWorkflow(a) { // A run answers without waiting for another actor.
 		n.nested[m] = struct{}{}
 	}
 	if key := m.call.IdempotencyKey; key != "" {
@@ -107,12 +108,15 @@ func (n *Node) waitsFor(from, to string) bool {
 	return from == to
 }
 
-func (n *Node) acceptTell(m *message) *failure {
+func (n *Node) acceptTell(m *message) (dropped bool, _ *failure) {
 	a, f := n.targetOf(m.call)
-	if f != nil {
-		return f
+	switch {
+	case f != nil:
+		return false, f
+	case n.isWorkflow(a):
+		return n.tellRun(a, m)
 	}
-	return n.admitTell(a, m)
+	return false, n.admitTell(a, m)
 }
 
 func (n *Node) admitTell(a *actor, m *message) *failure {
@@ -120,6 +124,10 @@ func (n *Node) admitTell(a *actor, m *message) *failure {
 		if f := checkQueuedSize(a.name, m.json); f != nil {
 			return f
 		}
+	}
+	if n.isWorkflow(a) {
+		n.deliver(a, m)
+		return nil
 	}
 	if _, f := n.selectWorker(a, m); f != nil && (f.reason == unknownMessage || !a.durable) {
 		return f
@@ -170,6 +178,10 @@ func (n *Node) enqueue(a *actor, m *message) *failure {
 func (n *Node) deliver(a *actor, m *message) {
 	m.sequence = n.nextID()
 	m.id = cmp.Or(m.id, a.messageID(fmt.Sprintf("%016x-%d", n.token, m.sequence))) // A replay keeps it.
+	if n.isWorkflow(a) {
+		n.deliverToRun(a, m)
+		return
+	}
 	queue := a.queueFor(m)
 	*queue = append(*queue, m)
 	n.wake(a)

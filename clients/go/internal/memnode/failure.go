@@ -43,6 +43,8 @@ type failure struct {
 	text     string
 	reason   actorv1.CallError_Reason
 	delivery actorv1.CallError_Delivery
+	// The class of a handler's error.
+	errorType string
 }
 
 func refusal(reason actorv1.CallError_Reason, format string, args ...any) *failure {

@@ -70,10 +70,11 @@ func (s inspectService) ReplayDeadLetters(_ context.Context,
 	request *actorv1.ReplayDeadLettersRequest) (*actorv1.ReplayDeadLettersResponse, error) {
 	response := &actorv1.ReplayDeadLettersResponse{}
 	return response, s.with(request.Actor, func(a *actor) {
-		for _, letter := range a.deadLetters {
+		letters := a.deadLetters
+		response.Count, a.deadLetters = uint32(len(letters)), nil
+		for _, letter := range letters {
 			letter.message.tickOf = ""
 			s.node.deliver(a, letter.message)
 		}
-		response.Count, a.deadLetters = uint32(len(a.deadLetters)), nil
 	})
 }

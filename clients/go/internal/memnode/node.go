@@ -2,7 +2,7 @@
 // gRPC, so the SDK runs as it does against a cluster. Its clock moves only in Advance.
 //
 // It follows durable/actors, and the scenarios of troupetest run against both. node.go has the clock, calls.go and
-// workers.go take requests, turns.go runs them, and effects.go checks and applies their results.
+// workers.go take requests, turns.go runs them, and effects.go checks and applies their results. runs.go adds workflows.
 package memnode
 
 import (
@@ -34,10 +34,9 @@ type Node struct {
 	// The actors that may have something to run.
 	ready []*actor
 	// The asks of handlers that have no answer yet.
-	nested map[*message]struct{}
-	sent   []Sent
-	// The next free time of each rate limiter.
-	limiters map[string]time.Time
+	nested   map[*message]struct{}
+	sent     []Sent
+	limiters map[string]*limiter
 	// Numbers messages, invocations and instances.
 	lastID uint64
 	// Keeps message IDs from recurring, because a service that deduplicates by them may outlive the kit.
@@ -62,7 +61,7 @@ func New(now time.Time, logger *slog.Logger) *Node {
 	return &Node{
 		now: now, logger: logger, token: rand.Uint64(),
 		types: map[string]*actorv1.HostRequest_Type{}, actors: map[string]*actor{}, nested: map[*message]struct{}{},
-		limiters: map[string]time.Time{},
+		limiters: map[string]*limiter{},
 	}
 }
 

@@ -17,6 +17,10 @@ func (n *Node) deliverOutcome(request *message, r result) {
 		return
 	}
 	sender.requests = slices.Delete(sender.requests, index, index+1)
+	if request.step != nil {
+		n.recordOutcome(sender, request, r)
+		return
+	}
 	outcome := map[string]any{"context": json.RawMessage(cmp.Or(request.context, "null"))}
 	if f := r.failure; f != nil {
 		outcome["error"] = map[string]string{"code": code.Code(f.code).String(), "message": f.text}

@@ -10,54 +10,45 @@ import (
 const maxStatusDeadLetters = 10
 
 func (s inspectService) GetActorStatus(ctx context.Context,
-	request *actorv1.GetActorStatusRequest) (*actorv1.ActorStatus, error) {
-	return s.node.awaitStatus(ctx, request.Actor, request.WaitMs, func(status *actorv1.ActorStatus) bool {
-		if request.AfterVersion != nil {
+	request *actorv1.GetActorStatusRequest) (status *actorv1.ActorStatus, err error) {
+	s.node.await(ctx, request.WaitMs, func() bool {
+		a, f := s.node.find(request.Actor)
+		if f == nil && !a.durable {
+			f = refusal(malformed, "%s is not durable, so it has no status", a.name)
+		}
+		if err = f.err(); err != nil {
+			return true
+		}
+		if status = a.status(); request.AfterVersion != nil {
 			return status.Version != *request.AfterVersion
 		}
 		return status.Idle
 	})
+	return status, err
 }
 
-// awaitStatus waits in real time, as handlers run in real time.
-func (n *Node) awaitStatus(ctx context.Context, name string, waitMs uint32,
-	isOver func(*actorv1.ActorStatus) bool) (*actorv1.ActorStatus, error) {
+// await calls isOver under the lock, at once and after each update. It waits in real time, as handlers run in real time.
+func (n *Node) await(ctx context.Context, waitMs uint32, isOver func() bool) {
 	wait := millis(waitMs)
 	if deadline, limited := ctx.Deadline(); limited {
 		wait = min(wait, time.Until(deadline)*4/5)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	for {
-		status, changed, f := n.status(name)
-		if f != nil {
-			return nil, f.err()
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	for !isOver() && ctx.Err() == nil {
+		if n.changed == nil {
+			n.changed = make(chan struct{})
 		}
-		if isOver(status) || ctx.Err() != nil {
-			return status, nil
-		}
+		changed := n.changed
+		n.mutex.Unlock()
 		select {
 		case <-changed:
 		case <-ctx.Done():
 		}
+		n.mutex.Lock()
 	}
-}
-
-// status also gives a channel that the node's next update closes.
-func (n *Node) status(name string) (*actorv1.ActorStatus, <-chan struct{}, *failure) {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	a, f := n.find(name)
-	if f != nil {
-		return nil, nil, f
-	}
-	if !a.durable {
-		return nil, nil, refusal(malformed, "%s is not durable, so it has no status", name)
-	}
-	if n.changed == nil {
-		n.changed = make(chan struct{})
-	}
-	return a.status(), n.changed, nil
 }
 
 func (a *actor) status() *actorv1.ActorStatus {
@@ -66,6 +57,7 @@ func (a *actor) status() *actorv1.ActorStatus {
 		Exists: a.state != "" || len(a.inbox)+len(a.calls)+len(a.reminders)+len(a.deadLetters)+len(a.requests) > 0,
 		Queued: uint32(len(a.inbox)), DeadLetterCount: uint32(len(a.deadLetters)),
 	}
+	status.Exists = status.Exists || (a.run != nil && a.run.Exists())
 	if a.state != "" {
 		status.State = &actorv1.StoredPayload{Json: a.state, SchemaVersion: a.schemaVersion}
 	}

@@ -31,8 +31,11 @@ func millis[N uint32 | uint64 | int64](ms N) time.Duration {
 
 // schedule starts the actor's next turn, if it has one and is not busy.
 func (n *Node) schedule(a *actor) {
-	if a.turn != nil {
+	if n.advanceRun(a); a.turn != nil {
 		return
+	}
+	if len(a.inbox) > 0 && a.inbox[0].withdrawn {
+		n.finishFront(a, result{failure: handlerFailure(codes.Canceled, "the run has withdrawn the step")})
 	}
 	if !a.idleAt.After(n.now) {
 		a.passivate()
@@ -58,6 +61,7 @@ func (n *Node) schedule(a *actor) {
 			return
 		}
 	}
+	n.releaseStarts(a, result{reply: "true"})
 }
 
 func nestedChange(a *actor) *failure {
@@ -68,7 +72,8 @@ func nestedChange(a *actor) *failure {
 }
 
 func (n *Node) invoke(w *worker, a *actor, m *message) {
-	if a.worker != w {
+	isNewInstance := a.worker != w
+	if isNewInstance {
 		a.passivate()
 		a.worker, a.instance = w, n.nextID()
 	}
@@ -82,9 +87,14 @@ func (n *Node) invoke(w *worker, a *actor, m *message) {
 	if t.held = w.stillRuns(m); t.held {
 		return
 	}
+	m.attempts++
+	var history *actorv1.RunHistory
+	if m.isReplay {
+		history = a.run.historyFor(isNewInstance)
+	}
 	w.send(&actorv1.HostResponse{Invocations: []*actorv1.Invocation{{
 		Id: t.id, Actor: a.name, Instance: a.instance, StateJson: a.state, SchemaVersion: a.schemaVersion,
-		Version: a.version, TimeMs: n.now.UnixMilli(),
+		Version: a.version, TimeMs: n.now.UnixMilli(), History: history,
 		Turns: []*actorv1.Invocation_Turn{{
 			Method: m.method, Json: m.json, Sender: m.sender, MessageId: m.id, Reminder: m.reminder,
 			MissedTicks: m.missedTicks, Traceparent: m.traceparent, Callers: m.call.GetCallers(),
@@ -130,14 +140,24 @@ func (n *Node) complete(t *turn, reported *actorv1.InvocationResult) {
 		return
 	}
 	outcome := reported.Turns[0]
+	if outcome.Undecodable || len(outcome.Booking) > 0 {
+		m.attempts--
+	}
 	if outcome.Undecodable {
 		m.refusedBy = append(m.refusedBy, a.worker)
-		if other, _ := n.selectWorker(a, m); other != nil {
+		// A step waits for a worker that can decode its argument.
+		if other, _ := n.selectWorker(a, m); other != nil || m.step != nil {
 			return
 		}
 	}
 	if outcome.Code != 0 {
-		n.fail(t, handlerFailure(codes.Code(outcome.Code), outcome.Error), outcome)
+		f := handlerFailure(codes.Code(outcome.Code), outcome.Error)
+		f.errorType = outcome.ErrorType
+		n.fail(t, f, outcome)
+		return
+	}
+	if m.isReplay {
+		n.completeReplay(t, outcome)
 		return
 	}
 	reminders, f := n.checkEffects(t, outcome)
@@ -166,6 +186,8 @@ func (n *Node) fail(t *turn, f *failure, reported *actorv1.InvocationResult_Turn
 		a.front.lacks, a.front.lastError, a.front.booking = "", f.text, reported.GetBooking()
 	}
 	switch front := &a.front; {
+	case t.message.isReplay:
+		n.failReplay(a, f, reported.GetUndecodable())
 	case !a.isFront(t.message) && reported.GetUndecodable(): // No handler has run, so the key stays unused.
 		n.answer(a, t.message, result{failure: f})
 	case !a.isFront(t.message):
@@ -178,7 +200,7 @@ func (n *Node) fail(t *turn, f *failure, reported *actorv1.InvocationResult_Turn
 		if front.stalls++; front.stalls >= maxStalls {
 			n.giveUp(a, f)
 		} else {
-			front.retryAt, front.lacks = n.now.Add(time.Second), f.text
+			front.retryAt, front.lacks = n.now.Add(stallPause), f.text
 		}
 	case reported.GetNoRetry(), t.message.replyMethod != "" && !f.transient(),
 		reported.GetInvalidResult() && front.failures+1 >= defaultAttempts:
@@ -224,7 +246,9 @@ func retryPause(policy *actorv1.RetryPolicy, failures int, elapsed time.Duration
 func (n *Node) awaitWorker(a *actor, f *failure) {
 	front := &a.front
 	front.lastError = f.text
-	if f.reason == unknownMessage && a.inbox[0].replyMethod != "" {
+	// A step waits without a limit, because its run would take the error for the step's own, and compensate.
+	mayGiveUp := f.reason == unknownMessage && a.inbox[0].step == nil
+	if mayGiveUp && a.inbox[0].replyMethod != "" {
 		n.countFailure(a, f, nil) // The sender of a request can do better than wait.
 		return
 	}
@@ -234,7 +258,7 @@ func (n *Node) awaitWorker(a *actor, f *failure) {
 	if front.waitingSince.IsZero() {
 		front.waitingSince = n.now
 	}
-	if f.reason == unknownMessage && n.now.Sub(front.waitingSince) >= maxWaitForHandler {
+	if mayGiveUp && n.now.Sub(front.waitingSince) >= maxWaitForHandler {
 		n.giveUp(a, f)
 	} else {
 		front.retryAt = n.now.Add(maxWaitForHandler)
@@ -247,12 +271,16 @@ func (n *Node) giveUp(a *actor, f *failure) {
 			a.front.retryAt = n.now.Add(deadLettersFullPause)
 			return
 		}
-		a.deadLetters = append(a.deadLetters, deadLetter{m, &actorv1.DeadLetterInfo{
-			Number: m.sequence, Actor: a.name, Message: &actorv1.StoredPayload{Type: m.method, Json: m.json},
-			Sender: m.sender, Reminder: m.reminder, Error: f.text, FailedMs: n.now.UnixMilli(),
-		}})
+		n.addDeadLetter(a, m, f)
 	}
 	n.finishFront(a, result{failure: f})
+}
+
+func (n *Node) addDeadLetter(a *actor, m *message, f *failure) {
+	a.deadLetters = append(a.deadLetters, deadLetter{m, &actorv1.DeadLetterInfo{
+		Number: m.sequence, Actor: a.name, Message: &actorv1.StoredPayload{Type: m.method, Json: m.json},
+		Sender: m.sender, Reminder: m.reminder, Error: f.text, FailedMs: n.now.UnixMilli(),
+	}})
 }
 
 // finishFront takes the first message from the inbox, and answers it if it is a request.

@@ -94,7 +94,7 @@ func (n *Node) attach(w *worker, types []*actorv1.HostRequest_Type) error {
 		case !typeNameFormat.MatchString(t.Name):
 			return status.Errorf(codes.InvalidArgument,
 				"invalid actor name %q: use 1 to 100 characters from A-Z a-z 0-9 _ . -", t.Name)
-		case len(t.Methods) == 0 || len(t.Methods) > maxMethods || slices.ContainsFunc(t.Methods, badName):
+		case (len(t.Methods) == 0 && t.WorkflowKeepMs == 0) || len(t.Methods) > maxMethods || slices.ContainsFunc(t.Methods, badName):
 			return status.Errorf(codes.InvalidArgument,
 				"the actor type %s needs 1 to %d methods, with names of 1 to %d bytes", t.Name, maxMethods, maxMethodName)
 		case t.Name == "counter" || isReserved(t.Name):
@@ -197,7 +197,13 @@ func (w *worker) checkCapable(a *actor, m *message) *failure {
 		return refusal(suspended, "%s is suspended, and keeps its data until a program can read it: %s",
 			a.name, cmp.Or(a.unreadable[w], "its schema version is above the worker's"))
 	}
-	return checkMethod(t, a, m)
+	switch {
+	case !m.isReplay:
+		return checkMethod(t, a, m)
+	case t.WorkflowKeepMs == 0:
+		return refusal(hostUnavailable, "the worker does not host %s as a workflow", a.typeName)
+	}
+	return nil
 }
 
 func checkMethod(t *actorv1.HostRequest_Type, a *actor, m *message) *failure {

@@ -76,6 +76,19 @@ func TestCancellationOutlastsAnErrorAndItsCompensation(t *testing.T) {
 	f.expectEchoes("refund", "notify")
 }
 
+func TestFanOutMayCatchItsCancellationAtTheFirstHandle(t *testing.T) {
+	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
+		_, _ = echo.Call(flow, "down")
+		first, _ := startEcho(flow, "never"), startEcho(flow, "never")
+		_, err := first.Wait()
+		return fmt.Sprint(err == workflow.ErrCancelled), nil
+	})
+	f.cancel()
+	f.repair()
+	f.expectResult("true")
+	f.expectEchoes("down")
+}
+
 func TestWaitEndsTheCompensation(t *testing.T) {
 	f := started(t, func(flow *workflow.Flow, _ string) (string, error) {
 		_, _ = echo.Call(flow, "refuse")

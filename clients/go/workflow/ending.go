@@ -26,8 +26,12 @@ func (x *execution) finish(result string, err error) {
 		// Wrapping would give the node the code of a troupe.Error in it, or a troupe.DoNotRetry.
 		x.abort(fmt.Errorf("the function has failed: %v; to end the run as failed, return a troupe.Errorf", err))
 	}
-	if forgotten := x.forgottenCalls(); err == nil {
-		err = x.awaitAll(forgotten...)
+	x.mutex.Lock()
+	defer x.mutex.Unlock()
+	x.exitIfEnded()
+	x.exitIfBehindLog("ends")
+	if err == nil {
+		err = x.awaitForgottenCalls()
 	}
 	var ending *actorv1.RunCommand
 	switch {
@@ -42,9 +46,6 @@ func (x *execution) finish(result string, err error) {
 	default:
 		ending = &actorv1.RunCommand{Command: &actorv1.RunCommand_ReturnJson{ReturnJson: result}}
 	}
-	x.mutex.Lock()
-	defer x.mutex.Unlock()
-	x.exitIfEnded()
 	x.commands.add(ending)
 	x.end(nil)
 }
@@ -55,22 +56,29 @@ func endsRun(err error) bool {
 	return errors.As(err, &coded) && coded != nil && !errors.Is(err, failures.ErrInfrastructure)
 }
 
-// forgottenCalls gives the steps and children whose errors nothing would notice.
-func (x *execution) forgottenCalls() (forgotten []*entry) {
-	x.mutex.Lock()
-	defer x.mutex.Unlock()
-	x.exitIfBehindLog("ends")
+// The methods below need the mutex.
+
+// awaitForgottenCalls waits for the steps and children whose errors nothing would notice, and gives the first error. A
+// cancellation that the function has already got from another entry is no news to it.
+func (x *execution) awaitForgottenCalls() error {
+	var failed *entry
 	for _, e := range x.entries {
-		if e.isCall() && !e.awaited && !e.lost && !e.detached {
-			forgotten = append(forgotten, e)
+		if !e.isCall() || e.awaited || e.lost || e.detached {
+			continue
+		}
+		x.await(e)
+		isKnown := e.outcome.Cancellation != 0 && e.outcome.Cancellation <= x.commands.raised
+		if failed == nil && e.outcome.Error != nil && !isKnown {
+			failed = e
 		}
 	}
-	return forgotten
+	if failed != nil {
+		return x.raise(failed)
+	}
+	return nil
 }
 
 func (x *execution) restartCommand(input string) *actorv1.RunCommand {
-	x.mutex.Lock()
-	defer x.mutex.Unlock()
 	command := &actorv1.RunCommand_Restart{InputJson: input}
 	for _, e := range x.entries {
 		if e.kind == actorv1.Run_Entry_SIGNAL && !e.awaited && !e.replaced {
@@ -96,8 +104,6 @@ func (x *execution) failCommand(err error) *actorv1.RunCommand {
 // An error may join several, as those of a step and of its compensation. A retry can repeat the ones after which the
 // function has made no further entry. It cannot repeat the others, because the rest of the log depends on them.
 func (x *execution) unhandledCalls(err error) (unhandled []uint32, madeLaterEntries bool) {
-	x.mutex.Lock()
-	defer x.mutex.Unlock()
 	var passed []uint32
 	canRepeatCause := false
 	for _, e := range x.entries {

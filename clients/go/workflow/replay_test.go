@@ -132,7 +132,7 @@ func TestMismatchSuspendsTheRunUntilMatchingCodeReturns(t *testing.T) {
 		`entry 0 of the log is call "shop.echo", but the function makes signal "approve"`: awaitApproval,
 		`makes call "shop.fill"`: func(flow *workflow.Flow, _ string) (string, error) { return fill.Call(flow, 1) },
 		"ends before it":         func(*workflow.Flow, string) (string, error) { return "early", nil },
-		`entry 0 of the log is call "shop.echo", but its result does not fit`: func(flow *workflow.Flow, _ string) (string, error) {
+		`call "shop.echo", but its result does not fit`: func(flow *workflow.Flow, _ string) (string, error) {
 			count, err := workflow.NewStep[string, int]("shop", "echo").Call(flow, "")
 			return fmt.Sprint(count), err
 		},

@@ -94,7 +94,8 @@ func (n *Node) attach(w *worker, types []*actorv1.HostRequest_Type) error {
 		case !typeNameFormat.MatchString(t.Name):
 			return status.Errorf(codes.InvalidArgument,
 				"invalid actor name %q: use 1 to 100 characters from A-Z a-z 0-9 _ . -", t.Name)
-		case (len(t.Methods) == 0 && t.WorkflowKeepMs == 0) || len(t.Methods) > maxMethods || slices.ContainsFunc(t.Methods, badName):
+		case (len(t.Methods) == 0 && t.WorkflowKeepMs == 0) || len(t.Methods) > maxMethods,
+			slices.ContainsFunc(t.Methods, badName):
 			return status.Errorf(codes.InvalidArgument,
 				"the actor type %s needs 1 to %d methods, with names of 1 to %d bytes", t.Name, maxMethods, maxMethodName)
 		case t.Name == "counter" || isReserved(t.Name):

@@ -56,6 +56,8 @@ export class RunFlow implements Flow {
   activity = 0;
   /** Set between invocations, when only a timer or I/O can continue the function. */
   onStray?: (error: Error) => void;
+  /** The number of the latest cancellation that the function has got, or 0. */
+  confirmedCancellation = 0;
   private outcomesGot = 0;
   /** The run has taken the older code at these markers, and must do so wherever they recur. */
   private readonly missedChanges = new Set<string>();
@@ -219,7 +221,10 @@ export class RunFlow implements Flow {
 
   /** Tells the node that the function has got its cancellation. */
   confirmCancellation(): void {
-    if (this.unconfirmedCancellation > 0) this.commands.push({ case: "raised", value: this.unconfirmedCancellation });
+    if (this.unconfirmedCancellation > this.confirmedCancellation) {
+      this.confirmedCancellation = this.unconfirmedCancellation;
+      this.commands.push({ case: "raised", value: this.confirmedCancellation });
+    }
     this.unconfirmedCancellation = 0;
   }
 

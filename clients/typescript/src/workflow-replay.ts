@@ -118,7 +118,10 @@ export class Replay {
     const { flow } = this;
     const forgotten = this.history.entries.filter(isForgotten);
     if (forgotten.some(({ outcome }) => !outcome)) return;
-    const failed = forgotten.find(({ outcome }) => outcome?.error);
+    // A cancellation that the function has caught must not end the run through the other calls that it has stopped.
+    const failed = forgotten.find(
+      (each) => hasFailed(each) || (each.outcome?.cancellation ?? 0) > flow.confirmedCancellation,
+    );
     const bytes = byteLength(json);
     if (failed) {
       const error = flow.raise(failed);

@@ -70,6 +70,20 @@ test("a run waits for a step that it has forgotten, and fails with its error, un
   await assert.rejects(run.result(), { message: "declined at 1000", type: "CardDeclined", mayHaveRun: true });
 });
 
+test("calls that a cancellation has stopped end a run that forgot them, unless it has caught that", async (t) => {
+  const { kit, run } = await start(t, async (flow, input) => {
+    await flow.call(shop, "slow", 1000);
+    const [first] = ["a", "b"].map((tag) => flow.call(shop, "act", tag));
+    return input === "forget" ? "done" : first?.catch(() => "caught");
+  });
+  const forgetful = kit.client.workflow("w", "2");
+  await forgetful.start("forget");
+  await kit.settle();
+  for (const each of [run, forgetful]) await each.cancel();
+  await kit.advance(1000);
+  assert.deepEqual([await run.result(), (await forgetful.status()).status], ["caught", "cancelled"]);
+});
+
 test("a step that is missing, undecodable or returns no JSON waits for a corrected worker", async (t) => {
   const body: Body = (flow) => flow.call("post", "ship", 1).catch(() => flow.call(shop, "act", "refund"));
   const retry = { maxDurationMs: 3_600_000 };

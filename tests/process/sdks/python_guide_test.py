@@ -179,6 +179,10 @@ class PythonGuideTest(node.NodeTest):
 
         (commands,) = re.findall(r"^```sh\n(.*?)^```", node.read_text(page), re.MULTILINE | re.DOTALL)
         for command in commands.splitlines():
+            if " cancel " in command:
+                # A run that is cancelled before its first call has nothing to refund.
+                node.wait_until("the charge is called", lambda: types.GetRun(
+                    virtual_pb2.GetRunRequest(actor="order:19"), timeout=node.DEADLINE).run.entries)
             subprocess.run([node.CLI, "--endpoint=" + self.cluster[0].address, *shlex.split(command)[1:]],
                            env=node.clean_environment(), timeout=node.DEADLINE, check=True)
         self.assertEqual(self.output_of(OUTCOMES), ["a parcel of milk", "cancelled"])

@@ -12,7 +12,7 @@ from troupe._proto import host_pb2
 from troupe._proto.virtual_pb2 import Run
 from troupe.testing._run_machine import Outcome, RunMachine
 
-CASES = pathlib.Path(__file__).parent.parent.parent / "conformance/workflow_cases.json"
+CASES = pathlib.Path(__file__).absolute().parent.parent.parent / "conformance/workflow_cases.json"
 KEEP_MS = 60_000
 
 

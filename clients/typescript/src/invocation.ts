@@ -7,9 +7,9 @@ import { type Invocation, type Invocation_Turn, InvocationResult_TurnSchema } fr
 import type { Instance } from "./instance.js";
 import { fromJson, toJson } from "./json.js";
 import type { Result } from "./result-batch.js";
+import { encodeSparse } from "./sparse-encoding.js";
 import { after } from "./time.js";
 import { type Host, Turn } from "./turn.js";
-import { encode } from "./wire.js";
 import { Replay, type WorkflowFunction } from "./workflow-replay.js";
 
 type TurnResult = MessageInitShape<typeof InvocationResult_TurnSchema>;
@@ -59,7 +59,7 @@ function checkMayHaveEffects(type: ActorType, method: string): void {
 }
 
 function encodeTurn(result: TurnResult): Uint8Array {
-  const encoded = encode(InvocationResult_TurnSchema, result);
+  const encoded = encodeSparse(InvocationResult_TurnSchema, result);
   if (encoded.length <= MAX_RESULT_BYTES) return encoded;
   const cause = `the turn's reply and effects have ${encoded.length} bytes`;
   throw new TroupeError("OUT_OF_RANGE", `${cause}; at most ${MAX_RESULT_BYTES}`);
@@ -225,7 +225,10 @@ export class Run {
     const before = this.durableState();
     const turn = this.newTurn(message, fromJson(before, "state"));
     const result = await this.runHandler(message, turn);
-    return { ...result, ...checkingResult(() => effectsOf(this.type, message.method, turn, before)) };
+    return Object.assign(
+      result,
+      checkingResult(() => effectsOf(this.type, message.method, turn, before)),
+    );
   }
 
   private durableState(): string {

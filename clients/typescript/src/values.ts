@@ -21,7 +21,8 @@ export function checkText(name: string, value: unknown): void {
   if (!isUnicode(value)) invalid(`${name} has half a surrogate pair; use valid Unicode`);
 }
 
-export const byteLength = (value: string) => encoder.encode(value).length;
+// The encoder allocates, which takes far longer than looking at a short text.
+export const byteLength = (value: string) => (/[^ -~]/.test(value) ? encoder.encode(value).length : value.length);
 
 export function checkName(name: string, value: string, maxBytes: number): void {
   checkText(name, value);

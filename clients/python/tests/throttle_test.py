@@ -123,6 +123,26 @@ class LocalTest(unittest.TestCase):
         run.start()
         self.assertEqual(run.result(), [0, 2, 4])
 
+    def test_the_bookings_of_withdrawn_steps_do_not_hold_up_later_ones(self) -> None:
+        worker = troupe.Worker()
+
+        @worker.steps("mail")
+        def send(ctx: Context) -> None:
+            ctx.throttle("api", per_second=1)
+            self.starts.append(ctx.time)
+
+        @worker.workflow("campaign")
+        async def campaign(flow: troupe.Flow, mails: int) -> None:
+            await flow.all([flow.call(send) for _ in range(mails)])
+
+        self.kit.host(worker)
+        mistake = self.kit.workflow("campaign", "mistake")
+        mistake.start(100)
+        mistake.cancel(withdraw=True)
+        self.kit.advance(10)
+        self.kit.workflow("campaign", "next").start(1)
+        self.assertEqual(self.seconds(), [0, 10])
+
 
 class OutageTest(unittest.IsolatedAsyncioTestCase):
     async def test_a_queued_message_keeps_its_booking_and_an_ask_gets_the_error(self) -> None:

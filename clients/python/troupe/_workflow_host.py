@@ -55,11 +55,14 @@ class WorkflowInstances:
         self._send(request)
 
     def _resume(self, invocation: pb.Invocation) -> pb.InvocationResult.Turn:
-        if invocation.history.HasField("beginning"):
+        # A part of a message would keep the whole response in memory, for as long as the function is suspended.
+        history = pb.RunHistory()
+        history.CopyFrom(invocation.history)
+        if history.HasField("beginning"):
             self._drop(invocation.instance)
-            self._replays[invocation.instance] = self._begin(invocation.actor, invocation.history)
+            self._replays[invocation.instance] = self._begin(invocation.actor, history)
         replay = self._replays[invocation.instance]
-        turn = replay.resume(invocation.history.outcomes)
+        turn = replay.resume(history.outcomes)
         if replay.ended:
             self._drop(invocation.instance)
         return turn

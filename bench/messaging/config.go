@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-const help = `./run bench messaging --install-peers    pub/sub and the SDKs, compared with NATS and Restate, in about 5 minutes
+const help = `./run bench messaging --install-peers    pub/sub and the SDKs, compared with NATS and Restate, in about 9 minutes
 ./run bench messaging --only=pubsub_1    one part
 
 Each result is the median of the runs, with minimum and maximum. noise is the CPU time of all other processes, in
@@ -20,9 +20,11 @@ percent of one core. Each run's result is printed on stderr as it is measured.
 --seconds=N         the length of a run (default 1.5); for feed, 6,000 messages for each second
 --runs=N            timed runs of each side (default 5); for stall, the stalled subscribers, at most 8; sleeping has one
 --quick             one run of 0.3 s, as a smoke test; compares with peers only if --peers is given
---only=NAME[,NAME]  any of pubsub_1,pubsub_32,topic,appends,pool,actor,workflow,sleeping,feed,go,stall,tracing; or
-                    stores,python, which run only if named, and which ./run bench overview prints as a table.
-                    sleeping is a node's memory with sleeping workflow runs, and feed compares a feed with tells.
+--only=NAME[,NAME]  any of pubsub_1,pubsub_32,topic,appends,pool,actor,workflow,workflow_3,workflow_sdks,sleeping,feed,
+                    go,stall,tracing; or stores,python, which run only if named, and which ./run bench overview prints
+                    as a table. workflow_3 has three servers, and workflow_sdks compares the SDKs and long runs.
+                    sleeping is a node's memory with sleeping workflow runs, and the search for failed ones among them.
+                    feed compares a feed with tells.
                     sets takes its orders from ./run bench sdks --beside=COMMIT
 --etcd=PATH         stores, python: the etcd server to compare with, or "off" (default: the one among the peers)
 --peers=DIR         the peers and the SDKs' programs (./run bench installs them in .troupe/peers)

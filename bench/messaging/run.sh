@@ -41,14 +41,16 @@ bench_messaging() {
 
 # The peer is a virtual environment with the current grpcio, protobuf and xxhash. The SDK runs from the source tree.
 build_python() {
-  local python=$to/python_peer/bin/python
+  local python=$to/python_peer/bin/python program
   if [[ $install == yes ]]; then
     python3 -m venv "$to/python_peer" >&2 && "$python" -m pip install --quiet grpcio protobuf xxhash >&2 || return
   fi
-  printf '#!/usr/bin/env bash\nPYTHONPATH=%q exec %q -B %q "$@"\n' \
-    "$PWD/clients/python" "$python" "$from/handlers/producer.py" >"$to/python_peer_producer" &&
-    chmod +x "$to/python_peer_producer" &&
-    "$python" -c 'import grpc, platform; print("Python", platform.python_version(), "with grpcio", grpc.__version__)'
+  for program in producer workflows; do
+    printf '#!/usr/bin/env bash\nPYTHONPATH=%q exec %q -B %q "$@"\n' \
+      "$PWD/clients/python" "$python" "$from/handlers/$program.py" >"$to/python_peer_$program" &&
+      chmod +x "$to/python_peer_$program" || return
+  done
+  "$python" -c 'import grpc, platform; print("Python", platform.python_version(), "with grpcio", grpc.__version__)'
 }
 
 # Compiles the SDK every time, since it is what is measured.

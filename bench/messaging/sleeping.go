@@ -3,8 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
+
+	"google.golang.org/grpc/codes"
 
 	troupe "troupe.invalid/troupe.git/clients/go"
 	"troupe.invalid/troupe.git/clients/go/workflow"
@@ -14,6 +19,7 @@ const (
 	sleepingRuns      = 100_000
 	quickSleepingRuns = 1000
 	sleepingMemory    = "--memory=256MiB"
+	failedRuns        = 10
 	sleepDuration     = 24 * time.Hour
 )
 
@@ -29,7 +35,10 @@ func measureSleeping(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	err = cluster.host(ctx, sleeper.Define(func(flow *workflow.Flow, _ int) (troupe.None, error) {
+	err = cluster.host(ctx, sleeper.Define(func(flow *workflow.Flow, input int) (troupe.None, error) {
+		if input < 0 {
+			return troupe.None{}, troupe.Errorf(codes.FailedPrecondition, "a negative input")
+		}
 		return troupe.None{}, flow.Sleep(sleepDuration)
 	}))
 	if err != nil {
@@ -56,10 +65,39 @@ func measureSleeping(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+	search, err := timeSearchForFailedRuns(ctx, cluster, client)
+	if err != nil {
+		return err
+	}
 	b.report.add("sleeping.peak_mib", "MiB", peak)
-	b.report.add("sleeping.start_s", "s", elapsed.Seconds())
+	start := b.report.add("sleeping.start_s", "s", elapsed.Seconds())
+	b.report.addRatio("sleeping.find_failed_ratio", b.report.add("sleeping.find_failed_s", "s", search.Seconds()), start)
 	b.report.note("sleeping: measured once, with %d runs on a node with %s", count, sleepingMemory)
 	return nil
+}
+
+// timeSearchForFailedRuns lets a few runs fail, and finds them as an operator would.
+func timeSearchForFailedRuns(ctx context.Context, cluster *troupeCluster, client *troupe.Client) (time.Duration, error) {
+	for i := range failedRuns {
+		run := sleeper.Run(client, fmt.Sprint("failed-", i))
+		if err := run.Start(ctx, -1); err != nil {
+			return 0, err
+		}
+		if _, err := run.Result(ctx); !strings.Contains(fmt.Sprint(err), "a negative input") {
+			return 0, fmt.Errorf("a run that should fail has ended with %v", err)
+		}
+	}
+	list := exec.CommandContext(ctx, filepath.Join(cluster.bench.programs, "troupe"), "--endpoint="+cluster.endpoints[0],
+		"workflow", "list", "sleeper", "--status=failed")
+	// The caller's variables must not give the CLI other settings.
+	list.Env = []string{}
+	begin := time.Now()
+	output, err := list.CombinedOutput()
+	elapsed := time.Since(begin)
+	if err != nil || strings.Count(string(output), "failed-") != failedRuns {
+		return 0, fmt.Errorf("troupe workflow list has not found %d failed runs: %v: %q", failedRuns, err, tail(string(output)))
+	}
+	return elapsed, nil
 }
 
 func checkSleeping(ctx context.Context, client *troupe.Client, i int) error {

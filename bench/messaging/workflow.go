@@ -8,15 +8,41 @@ import (
 	"sync/atomic"
 	"time"
 
+	troupe "troupe.invalid/troupe.git/clients/go"
 	"troupe.invalid/troupe.git/clients/go/workflow"
 )
 
-// runFunc starts a new run of the workflow in handlers/troupe.ts and restate.ts, and waits for its result.
+// The JavaScript compiler needs some thousands of calls.
+const workflowWarmUp = 10 * time.Second
+
+// order is the workflow of three steps in handlers/troupe.ts and restate.ts.
+var order = workflow.New[int, int]("order")
+
+// runFunc starts a new run of a workflow, and waits for its result.
 type runFunc func(ctx context.Context, id string, input int) (int, error)
 
+func runsOf(w workflow.Workflow[int, int], client *troupe.Client) runFunc {
+	return func(ctx context.Context, id string, input int) (int, error) {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		run := w.Run(client, id)
+		if err := run.Start(ctx, input); err != nil {
+			return 0, err
+		}
+		return run.Result(ctx)
+	}
+}
+
+// workflowLoad makes runs of order.
 type workflowLoad struct {
-	start runFunc
-	last  atomic.Int64
+	system side
+	start  runFunc
+	last   atomic.Int64
+}
+
+func newWorkflowLoad(ctx context.Context, system side, start runFunc) (*workflowLoad, error) {
+	l := &workflowLoad{system: system, start: start}
+	return l, await(ctx, "a first run ends", system.servers, func() error { return l.call(ctx, 0) })
 }
 
 func (l *workflowLoad) call(ctx context.Context, _ int) error {
@@ -29,70 +55,85 @@ func (l *workflowLoad) call(ctx context.Context, _ int) error {
 	return err
 }
 
-func (l *workflowLoad) run(ctx context.Context, duration time.Duration) (sample, error) {
-	return closedLoop(ctx, callers, duration, l.call)
+func (l *workflowLoad) side(callers int) side {
+	s := l.system
+	s.run = func(ctx context.Context, duration time.Duration) (sample, error) {
+		return closedLoop(ctx, callers, duration, l.call)
+	}
+	return s
 }
 
-func troupeWorkflow(ctx context.Context, b *bench, program string) (side, runFunc, error) {
-	cluster, err := b.startTroupeNodes(ctx, "troupe", 1)
+// startWorkflowSide starts a cluster, and program as its worker. Without a program, the worker runs in this process.
+func (b *bench) startWorkflowSide(ctx context.Context, name, program string, nodes int) (side, *troupe.Client, error) {
+	cluster, err := b.startTroupeNodes(ctx, name, nodes)
 	if err != nil {
 		return side{}, nil, err
 	}
-	handler, err := b.startHandler(ctx, "troupe_handler", program, cluster.endpoints...)
+	s := side{name: name, servers: cluster.nodes}
+	if program == "" {
+		err = cluster.host(ctx, goWorkflows()...)
+	} else {
+		s.clients = make([]*process, 1)
+		s.clients[0], err = b.startHandler(ctx, name+"_handler", program, cluster.endpoints...)
+	}
 	if err != nil {
 		return side{}, nil, err
 	}
 	client, err := cluster.connect(cluster.endpoints...)
-	start := func(ctx context.Context, id string, input int) (int, error) {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		defer cancel()
-		run := workflow.New[int, int]("order").Run(client, id)
-		if err := run.Start(ctx, input); err != nil {
-			return 0, err
-		}
-		return run.Result(ctx)
-	}
-	return side{name: "troupe", servers: cluster.nodes, clients: []*process{handler}}, start, err
+	return s, client, err
 }
 
-func restateWorkflow(ctx context.Context, b *bench, program string) (side, runFunc, error) {
-	cluster, s, err := b.startRestateSide(ctx, program, 1)
-	start := func(ctx context.Context, id string, input int) (int, error) {
-		reply, err := fetch(ctx, fmt.Sprintf("http://%s/order/%s/run", cluster.ingresses[0], id), strconv.Itoa(input))
+func troupeWorkflow(ctx context.Context, b *bench, program string, servers int) (*workflowLoad, error) {
+	s, client, err := b.startWorkflowSide(ctx, "troupe", program, servers)
+	if err != nil {
+		return nil, err
+	}
+	return newWorkflowLoad(ctx, s, runsOf(order, client))
+}
+
+func restateWorkflow(ctx context.Context, b *bench, program string, servers int) (*workflowLoad, error) {
+	cluster, s, err := b.startRestateSide(ctx, program, servers)
+	if err != nil {
+		return nil, err
+	}
+	return newWorkflowLoad(ctx, s, func(ctx context.Context, id string, input int) (int, error) {
+		url := fmt.Sprintf("http://%s/order/%s/run", cluster.ingresses[input%servers], id)
+		reply, err := fetch(ctx, url, strconv.Itoa(input))
 		if err != nil {
 			return 0, err
 		}
 		return strconv.Atoi(string(reply))
-	}
-	b.report.note("workflow: both have one server, which syncs each step's result before the next step starts")
-	return s, start, err
+	})
 }
 
-func measureWorkflow(ctx context.Context, b *bench) error {
-	// The JavaScript compiler needs some thousands of calls.
-	c := comparison{name: "workflow", warmUp: 10 * time.Second}
+// measureWorkflow gives each system so many servers. With one server, it also compares them with one caller.
+func measureWorkflow(ctx context.Context, b *bench, name string, servers int) error {
+	many := comparison{name: name, warmUp: workflowWarmUp}
+	one := comparison{name: name + "_one_caller"}
 	for _, system := range []struct {
 		peer  string
-		start func(context.Context, *bench, string) (side, runFunc, error)
+		start func(context.Context, *bench, string, int) (*workflowLoad, error)
 	}{{"typescript", troupeWorkflow}, {"restate", restateWorkflow}} {
 		program, found := b.peer(system.peer)
 		if !found {
 			break
 		}
-		s, start, err := system.start(ctx, b, program)
+		load, err := system.start(ctx, b, program, servers)
 		if err != nil {
 			return err
 		}
-		load := &workflowLoad{start: start}
-		if err := await(ctx, "a first run ends", s.servers, func() error { return load.call(ctx, 0) }); err != nil {
-			return err
-		}
-		s.run = load.run
-		c.sides = append(c.sides, s)
+		many.sides, one.sides = append(many.sides, load.side(callers)), append(one.sides, load.side(1))
 	}
-	if len(c.sides) == 0 {
-		fmt.Fprintln(os.Stderr, "workflow is left out: it needs the TypeScript handler, which --install-peers builds")
+	if len(many.sides) == 0 {
+		fmt.Fprintln(os.Stderr, name, "is left out: it needs the TypeScript handler, which --install-peers builds")
 		return nil
 	}
-	return b.compare(ctx, c)
+	if len(many.sides) > 1 {
+		b.report.note("%s: both sync each step's result on %d of %d servers before the next step starts",
+			name, servers/2+1, servers)
+	}
+	if err := b.compare(ctx, many); err != nil || servers > 1 {
+		return err
+	}
+	return b.compare(ctx, one)
 }

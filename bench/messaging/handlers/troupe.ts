@@ -1,4 +1,4 @@
-// The benchmark's durable counter and workflow on Troupe. The arguments are the nodes' endpoints.
+// The benchmark's durable counter and workflows on Troupe. The arguments are the nodes' endpoints.
 import { connect, durableActor, steps, workflow } from "@troupe/client";
 
 const tally = durableActor({
@@ -25,5 +25,14 @@ const order = workflow({
   },
 });
 
-await connect({ endpoints: process.argv.slice(2) }).host([tally, shop, order]);
+const chain = workflow({
+  name: "chain",
+  async run(flow, length: number) {
+    let count = 0;
+    while (count < length) count = await flow.call(shop, "reserve", count);
+    return count;
+  },
+});
+
+await connect({ endpoints: process.argv.slice(2) }).host([tally, shop, order, chain]);
 console.log("ready");

@@ -49,6 +49,19 @@ test("withdraw stops steps that wait or are retried, and tells which may have ru
   assert.deepEqual(effects, ["a"]);
 });
 
+test("withdrawn steps do not hold up their rate limit", async (t) => {
+  const { kit, run } = await start(
+    t,
+    (flow, count) => flow.all(Array.from({ length: count as number }, (_, i) => flow.call(shop, "mail", `${i}`))),
+    100,
+  );
+  await run.cancel({ withdraw: true });
+  await kit.advance(7000);
+  await kit.client.workflow("w", "2").start(1);
+  await kit.settle();
+  assert.deepEqual(effects, ["0", "0"]);
+});
+
 test("a signal or a cancellation says whether it was dropped", async (t) => {
   const { run } = await host(t, (flow) => flow.signal("s"));
   assert.deepEqual([await run.cancel(), await run.signal("s")], [false, true]);

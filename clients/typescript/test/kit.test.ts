@@ -5,7 +5,7 @@ import { setTimeout } from "node:timers/promises";
 
 import { type ActorContext, actorName, type AskOptions, durableActor, type DurableContext } from "../src/api.js";
 import { type HookContext, type Outcome, RetryLaterError, type Schedule, TroupeError } from "../src/api.js";
-import { type Code, DoNotRetryError, virtualActor } from "../src/api.js";
+import { type Code, DoNotRetryError, steps, virtualActor, workflow } from "../src/api.js";
 import { startInProcess, startWithNode, type TestKit } from "../src/testing/index.js";
 
 interface State {
@@ -573,6 +573,35 @@ scenario("due reminders run earliest first, and before a later message", async (
   await ask("offer:1", "begin");
   await until(() => seen.length === 3);
   assert.deepEqual(seen, [1, 2, 3]);
+});
+
+scenario("settle and advance wait for a run's steps, children and timers", async ({ kit }) => {
+  const math = steps({ name: "math", methods: { double: (_context, n: number) => setTimeout(50, 2 * n) } });
+  const inner = workflow({ name: "inner", run: (flow, n: number) => flow.call(math, "double", n) });
+  const outer = workflow({
+    name: "outer",
+    async run(flow) {
+      const n = await flow.start(inner, await flow.call(math, "double", 1));
+      flow.setProgress(n);
+      await flow.signal("go");
+      await flow.sleep(200);
+      return flow.call(math, "double", n);
+    },
+  });
+  await kit.deploy([math, inner, outer]);
+  const run = kit.client.workflow(outer, "1");
+  await run.start();
+  await kit.settle();
+  assert.equal((await run.status()).progress, 4);
+  await run.signal("go");
+  await kit.advance(200);
+  assert.equal((await run.status()).result, 8);
+  const calls = (await kit.sent("outer:1")).map(({ kind, method, argument }) => [kind, method, argument]);
+  assert.deepEqual(
+    calls,
+    [1, 4].map((n) => ["request", "double", n]),
+  );
+  assert.equal(await run.signal("go"), false);
 });
 
 test("message IDs do not recur in another kit", async (t) => {

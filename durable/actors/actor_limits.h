@@ -49,6 +49,8 @@ inline constexpr Duration kMaxWaitForHandler = absl::Hours(1);
 inline constexpr size_t kMaxIdempotencyKeyBytes = 256;
 // For the position of a message among those that wait for a rate limit.
 inline constexpr size_t kMaxBookingBytes = 64;
+// For the name of the class of a step's or a run's error.
+inline constexpr size_t kMaxErrorTypeBytes = 128;
 inline constexpr size_t kMaxCallDepth = 16;
 // An owner waits this long for a host's next reply. A host that is at work replies much sooner.
 inline constexpr Duration kTurnTimeout = absl::Seconds(30);

@@ -36,13 +36,21 @@ std::string JsonStringOf(const std::string& text) {
   return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
-std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out) {
+std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out,
+                          const RequestFailure& failure) {
   const std::string start =
       absl::StrCat(R"({"context":)", JsonOrNull(context_json), timed_out ? R"(,"timed_out":true)" : "");
   if (result.ok()) return absl::StrCat(start, R"(,"reply":)", JsonOrNull(result->json()), "}");
-  const nlohmann::json error = {{"code", absl::StatusCodeToString(result.status().code())},
-                                {"message", CauseOf(result.status())}};
-  return absl::StrCat(start, R"(,"error":)", error.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), "}");
+  const std::string type = failure.error_type.empty() ? "" : R"(,"type":)" + JsonStringOf(failure.error_type);
+  return absl::StrCat(start, failure.not_run ? R"(,"not_run":true)" : "", R"(,"error":{"code":")",
+                      absl::StatusCodeToString(result.status().code()), R"(","message":)",
+                      JsonStringOf(CauseOf(result.status())), type, "}}");
+}
+
+absl::StatusOr<ConvertedRun> RunOfState(const std::string& actor, const actor::v1::StoredState& state,
+                                        RunDetail detail) {
+  const bool is_json = state.type() == kJsonStateType && IsUtf8(state.protobuf());
+  return RunFromJson(actor, is_json ? std::string_view(state.protobuf()) : std::string_view(), detail);
 }
 
 }  // namespace troupe::durable

@@ -5,9 +5,22 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "durable/actors/wire_messages.h"
+#include "durable/workflows/json_run.h"
 
 namespace troupe::durable {
+
+// The stored state of a worker's actor has this type, in place of a protobuf name.
+inline constexpr char kJsonStateType[] = "json";
+// What a run replies to a signal or a cancellation that it drops.
+inline constexpr char kDroppedReply[] = "false";
+
+// What a run learns about the error of a step or a child, besides its code and its text.
+struct RequestFailure {
+  std::string error_type = {};
+  bool not_run = false;  // no attempt has begun
+};
 
 // Whether a worker could parse the text, unless it is empty. `what` begins the error: "the payload".
 absl::Status CheckJson(const char* what, const std::string& json);
@@ -21,7 +34,12 @@ std::string JsonStringOf(const std::string& text);
 
 // The argument for the reply method of a worker's request, as host.proto describes it. The context and the reply must
 // be valid JSON. They are copied as they are, so their numbers keep all digits.
-std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out);
+std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out,
+                          const RequestFailure& failure = {});
+
+// RunFromJson for any stored state.
+absl::StatusOr<ConvertedRun> RunOfState(const std::string& actor, const actor::v1::StoredState& state,
+                                        RunDetail detail);
 
 }  // namespace troupe::durable
 

@@ -39,6 +39,10 @@ struct TypeStats {
   std::atomic<uint64_t> dropped_tells = 0;
   std::atomic<uint64_t> reminders = 0;
   std::atomic<uint64_t> dead_letters = 0;
+  // For a workflow: the runs that have ended. A run that is retried counts again.
+  std::atomic<uint64_t> completed_runs = 0;
+  std::atomic<uint64_t> failed_runs = 0;
+  std::atomic<uint64_t> cancelled_runs = 0;
   // From the turn or call that sent a message until it leaves the inbox.
   AtomicHistogram queue_millis;
   // A gauge of the calls that wait for an actor to become idle.

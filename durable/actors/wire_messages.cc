@@ -87,6 +87,12 @@ absl::Status InterruptedError(bool repeatable, const std::string& text) {
   return repeatable ? Undelivered(CallError::HOST_UNAVAILABLE, text) : CrashError(text);
 }
 
+bool PrecedesHandlers(const absl::Status& host_error) {
+  const CallError details = ErrorOfCall(host_error);
+  // With HOST_UNAVAILABLE, the batch may have been interrupted in a handler (InterruptedError).
+  return details.delivery() == CallError::NOT_DELIVERED && details.reason() != CallError::HOST_UNAVAILABLE;
+}
+
 pb::TurnResult FailedTurn(const absl::Status& error) {
   pb::TurnResult result;
   *result.mutable_outcome() = OutcomeOf(error);

@@ -48,6 +48,9 @@ bool HasRefused(const HostIds& refused_by, const std::string& node, uint64_t wor
 absl::Status CrashError(const std::string& text);
 // A batch has ended early for another reason. It is `repeatable` if it is durable or has not begun.
 absl::Status InterruptedError(bool repeatable, const std::string& text);
+// Whether a host's error shows that no handler has started. NOT_DELIVERED alone means only that the batch may be
+// repeated.
+bool PrecedesHandlers(const absl::Status& host_error);
 pb::TurnResult FailedTurn(const absl::Status& error);
 absl::Status NoLiveHostError(const std::string& actor);
 

@@ -1,17 +1,15 @@
 #include "durable/workflows/json_run.h"
 
-#include <cstddef>
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "durable/workflows/json_slices.h"
-#include "support/sha256.h"
+#include "durable/workflows/json_fields.h"
+#include "durable/workflows/json_hash.h"
 #include "support/text.h"
 
 namespace troupe::durable {
@@ -20,122 +18,155 @@ namespace {
 using actor::v1::Run;
 
 constexpr int64_t kRunFormatVersion = 1;
-constexpr size_t kMaxStepIdBytes = 256;
-constexpr size_t kStepIdHashDigits = 32;
 
-// UNKNOWN for any name that is not that of an error.
-absl::StatusCode ErrorCodeNamed(const std::string& name) {
-  for (int number = 1; number <= static_cast<int>(absl::StatusCode::kUnauthenticated); ++number) {
-    const auto code = static_cast<absl::StatusCode>(number);
-    if (absl::StatusCodeToString(code) == name) return code;
-  }
-  return absl::StatusCode::kUnknown;
-}
-
-// Reads the members of one object of the state. A member that is null counts as absent. For a member of the wrong
-// type, it returns what it would for an absent one, and stores the name in `malformed`.
-class RunFieldReader {
- public:
-  RunFieldReader(std::string_view name, std::string_view json, std::string& malformed) : malformed_(malformed) {
-    members_ = Checked(name, SliceJsonObject(json));
-  }
-
-  std::string_view Json(std::string_view name) const {
-    const auto found = members_.find(name);
-    return found == members_.end() ? std::string_view() : found->second;
-  }
-  bool Has(std::string_view name) const { return !Json(name).empty() && Json(name) != "null"; }
-  bool IsTrue(std::string_view name) const { return Json(name) == "true"; }
-
-  std::string Text(std::string_view name) { return Has(name) ? RequiredText(name) : ""; }
-  std::string RequiredText(std::string_view name) { return Checked(name, DecodeJsonString(Json(name))); }
-
-  int64_t Count(std::string_view name) {
-    if (!Has(name)) return 0;
-    int64_t number = 0;
-    if (absl::SimpleAtoi(Absl(Json(name)), &number) && number >= 0) return number;
-    malformed_ = name;
-    return 0;
-  }
-
-  std::vector<std::string_view> Items(std::string_view name) {
-    return Has(name) ? Checked(name, SliceJsonArray(Json(name))) : std::vector<std::string_view>();
-  }
-
-  // A bare string is a message without a code.
-  Run::Error Error(std::string_view name) {
-    Run::Error error;
-    error.set_code(static_cast<int>(absl::StatusCode::kUnknown));
-    if (!Has(name) || Json(name).starts_with('"')) {
-      error.set_message(Text(name));
-      return error;
-    }
-    RunFieldReader fields(name, Json(name), malformed_);
-    error.set_code(static_cast<int>(ErrorCodeNamed(fields.Text("code"))));
-    error.set_message(fields.Text("message"));
-    return error;
-  }
-
- private:
-  template <typename T>
-  T Checked(std::string_view name, std::optional<T> value) {
-    if (!value.has_value() && malformed_.empty()) malformed_ = name;
-    return std::move(value).value_or(T());
-  }
-
-  std::string& malformed_;
-  JsonMembers members_;
+// The three SDKs wrote `cancel` in three ways. Each added `index`, `replaced` or `raised` once the function had got the
+// cancellation, or a step's error in its place.
+struct OldCancellation {
+  bool raised = false;
+  std::optional<int64_t> entry;  // at which it was raised, if that was in this epoch
+  bool at_call = false;          // of a wait or a sleep: when the function made that entry
 };
 
-Run::Entry ReadRunEntry(std::string_view json, std::string& malformed) {
-  RunFieldReader fields("log", json, malformed);
-  Run::Entry entry;
-  // A kind of a later SDK stays unspecified, so that the run's result can still be read.
-  Run::Entry::Kind kind = Run::Entry::KIND_UNSPECIFIED;
-  if (Run::Entry::Kind_Parse(absl::AsciiStrToUpper(fields.RequiredText("kind")), &kind)) entry.set_kind(kind);
-  entry.set_name(fields.Text("name"));
-  entry.set_until_ms(fields.Count("until_ms"));
-  entry.set_done_ms(fields.Count("done_ms"));
-  entry.set_unsent(fields.IsTrue("unsent"));
-  entry.set_timed_out(fields.IsTrue("timed_out"));
-  entry.set_result_json(std::string(fields.Json("result")));
-  if (fields.Has("error")) *entry.mutable_error() = fields.Error("error");
-  return entry;
+OldCancellation ReadCancellation(JsonFields& state, std::string& malformed) {
+  if (!state.Has("cancel")) return {};
+  JsonFields fields("cancel", state.Json("cancel"), malformed);
+  OldCancellation cancellation;
+  cancellation.raised = fields.Has("index") || fields.Flag("replaced") || fields.Has("raised");
+  if (fields.Has("index") && fields.Count("epoch") == state.Count("epoch")) cancellation.entry = fields.Count("index");
+  cancellation.at_call = fields.Flag("at_start") || fields.Text("raised") == "call";
+  return cancellation;
 }
 
-Run ReadRunSummary(RunFieldReader& state, std::string& malformed) {
-  Run run;
+pb::StoredRun ReadRunSummary(JsonFields& state, std::string& malformed) {
+  pb::StoredRun run;
   Run::Status status = Run::STATUS_UNSPECIFIED;
   if (Run::Status_Parse(absl::AsciiStrToUpper(state.RequiredText("status")), &status)) run.set_status(status);
   if (run.status() == Run::STATUS_UNSPECIFIED) malformed = "status";
   run.set_started_ms(state.Count("started_ms"));
   run.set_ended_ms(state.Count("ended_ms"));
   run.set_epoch(static_cast<uint64_t>(state.Count("epoch")));
-  run.set_cancel_requested(state.Has("cancel"));
+  run.set_cancels(state.Has("cancel") ? 1 : 0);
   if (run.status() == Run::FAILED || run.status() == Run::CANCELLED) *run.mutable_error() = state.Error("error");
   if (run.status() == Run::CANCELLED) run.mutable_error()->set_code(static_cast<int>(absl::StatusCode::kCancelled));
   return run;
 }
 
-void AddRunDetails(RunFieldReader& state, std::string& malformed, Run& run) {
-  run.set_input_json(std::string(state.Json("input")));
-  if (run.status() == Run::COMPLETED) {
-    run.set_result_json(state.Has("result") ? std::string(state.Json("result")) : "null");
+pb::RunRecord::Made ReadMade(JsonFields& entry, uint32_t position, const OldCancellation& cancellation) {
+  pb::RunRecord::Made made;
+  made.set_entry(position);
+  Run::Entry::Kind kind = Run::Entry::KIND_UNSPECIFIED;
+  if (Run::Entry::Kind_Parse(absl::AsciiStrToUpper(entry.RequiredText("kind")), &kind)) made.set_kind(kind);
+  made.set_name(entry.Text("name"));
+  made.set_until_ms(entry.Count("until_ms"));
+  made.set_unsent(entry.Flag("unsent"));
+  made.set_converted(true);
+  // Release 0.7 has promised that every call runs its step, so no cancellation may withdraw one.
+  made.set_compensates(kind == Run::Entry::CALL);
+  made.set_raised_at_call(cancellation.entry == position && (kind == Run::Entry::CALL || cancellation.at_call));
+  if (kind == Run::Entry::CHANGED) made.set_time_ms(entry.Count("done_ms"));
+  return made;
+}
+
+// A wait's outcome has its signal's value as its JSON.
+RunOutcome ReadOutcome(JsonFields& entry, const pb::RunRecord::Made& made) {
+  RunOutcome outcome;
+  outcome.set_entry(made.entry());
+  outcome.set_time_ms(entry.Count("done_ms"));
+  outcome.set_converted(true);
+  outcome.set_timed_out(entry.Flag("timed_out"));
+  if (entry.Has("error")) {
+    // Only a cancellation gave an error to a wait or a sleep.
+    const bool cancelled = made.raised_at_call() || made.kind() != Run::Entry::CALL;
+    *outcome.mutable_error() = entry.Error("error");
+    outcome.mutable_error()->set_may_have_run(!cancelled);
+    outcome.set_cancellation(cancelled ? 1 : 0);
+  } else if (made.kind() != Run::Entry::SLEEP && !outcome.timed_out()) {
+    outcome.set_json(entry.JsonOrNull("result"));
   }
-  for (const std::string_view json : state.Items("log")) *run.add_entries() = ReadRunEntry(json, malformed);
+  return outcome;
+}
+
+// Builds the history of a converted run.
+class OldHistory {
+ public:
+  explicit OldHistory(RunLog& log) : log_(log) {}
+
+  void Begin(int64_t time_ms, std::string input_json) {
+    pb::RunRecord record;
+    record.mutable_begun()->set_time_ms(time_ms);
+    record.mutable_begun()->set_input_json(std::move(input_json));
+    log_.Append(std::move(record));
+  }
+  void AddEntry(JsonFields& entry, const OldCancellation& cancellation) {
+    const auto position = static_cast<uint32_t>(log_.entries().size());
+    pb::RunRecord record;
+    *record.mutable_made() = ReadMade(entry, position, cancellation);
+    log_.Append(std::move(record));
+    const bool has_outcome = log_.open_calls().contains(position) || log_.open_waits().contains(position);
+    if (has_outcome && entry.Has("done_ms")) outcomes_.push_back(ReadOutcome(entry, *log_.entries().back().made));
+  }
+  void FinishEntries() {
+    std::ranges::stable_sort(outcomes_, {}, &RunOutcome::time_ms);
+    for (RunOutcome& outcome : outcomes_) {
+      const pb::RunRecord::Made& made = *log_.entries()[outcome.entry()].made;
+      pb::RunRecord record;
+      if (made.kind() == Run::Entry::SIGNAL && !outcome.json().empty()) {
+        record.set_signal(signals_);
+        AddSignal(made.name(), std::exchange(*outcome.mutable_json(), {}));
+      }
+      *record.mutable_finished() = std::move(outcome);
+      log_.Append(std::move(record));
+    }
+  }
+  // The time at which a signal was accepted is not known. The beginning makes it count as in time for any wait.
+  void AddSignal(const std::string& name, std::string json) {
+    pb::RunRecord record;
+    record.mutable_signalled()->set_name(name);
+    record.mutable_signalled()->set_json(std::move(json));
+    record.mutable_signalled()->set_accepted_ms(std::max<int64_t>(log_.beginning().time_ms(), 1));
+    log_.Append(std::move(record));
+    ++signals_;
+  }
+
+ private:
+  RunLog& log_;
+  std::vector<RunOutcome> outcomes_;
+  uint32_t signals_ = 0;
+};
+
+void AddRunDetails(JsonFields& state, std::string& malformed, ConvertedRun& converted) {
+  pb::StoredRun& run = converted.stored;
+  const OldCancellation cancellation = ReadCancellation(state, malformed);
+  OldHistory history(converted.log);
+  if (run.status() != Run::PENDING) {
+    history.Begin(state.Has("epoch_ms") ? state.Count("epoch_ms") : run.started_ms(), state.JsonOrNull("input"));
+  }
+  for (const std::string_view json : state.Items("log")) {
+    JsonFields entry("log", json, malformed);
+    history.AddEntry(entry, cancellation);
+  }
+  history.FinishEntries();
   for (const std::string_view json : state.Items("signals")) {
-    RunFieldReader fields("signals", json, malformed);
-    Run::Signal& signal = *run.add_unread_signals();
-    signal.set_name(fields.RequiredText("name"));
-    signal.set_value_json(std::string(fields.Json("value")));
+    JsonFields signal("signals", json, malformed);
+    history.AddSignal(signal.RequiredText("name"), signal.JsonOrNull("value"));
   }
+
+  if (run.status() == Run::COMPLETED) run.set_result_json(state.JsonOrNull("result"));
+  // Two restores of one backup must give their steps the same IDs.
+  run.set_origin(std::to_string(run.started_ms()));
+  run.set_input_hash(HashOfJsonValue(state.JsonOrNull(run.epoch() == 0 ? "input" : "first_input")));
+  run.set_cancels_raised(cancellation.raised ? 1 : 0);
+  run.set_seen(static_cast<uint32_t>(converted.log.finished().size()));
+  // It may have unsent calls, or have just restarted.
+  run.set_needs_replay(true);
+  converted.turn_error = state.Error("turn_error").message();
 }
 
 }  // namespace
 
 absl::StatusOr<ConvertedRun> RunFromJson(const std::string& actor, std::string_view state_json, RunDetail detail) {
   std::string malformed;
-  RunFieldReader state("state", state_json, malformed);
+  JsonFields state("state", state_json, malformed);
   // An ordinary actor's state may happen to have a member of this name, too.
   const int64_t version = state.Count("workflow");
   if (version == 0) {
@@ -147,31 +178,11 @@ absl::StatusOr<ConvertedRun> RunFromJson(const std::string& actor, std::string_v
         absl::StrCat(Escaped(actor), " is not the run of a workflow in a format that this node reads"));
   }
   ConvertedRun converted;
-  converted.run = ReadRunSummary(state, malformed);
-  converted.run.set_actor(actor);
-  if (detail == RunDetail::kWhole) {
-    AddRunDetails(state, malformed, converted.run);
-    converted.turn_error = state.Error("turn_error").message();
-  }
+  converted.stored = ReadRunSummary(state, malformed);
+  if (detail == RunDetail::kWhole) AddRunDetails(state, malformed, converted);
   if (malformed.empty()) return converted;
   return absl::DataLossError(
       absl::StrCat("the state of ", Escaped(actor), " has a malformed field ", Quoted(malformed)));
-}
-
-bool HasFinished(const Run& run) {
-  return run.status() == Run::COMPLETED || run.status() == Run::FAILED || run.status() == Run::CANCELLED;
-}
-
-std::string StepActorOf(const Run& run, int index) {
-  const std::string& step = run.entries(index).name();
-  const std::string suffix = absl::StrCat("/", run.started_ms(), ".", run.epoch(), ".", index);
-  std::string prefix = run.actor();
-  if (prefix.size() + suffix.size() > kMaxStepIdBytes) {
-    Sha256 hash;
-    hash.Add(run.actor());
-    prefix = absl::BytesToHexString(hash.Finish()).substr(0, kStepIdHashDigits);
-  }
-  return absl::StrCat(step.substr(0, step.rfind('.')), ":", prefix, suffix);
 }
 
 }  // namespace troupe::durable

@@ -1,7 +1,16 @@
-// Converts the JSON state in which an SDK's worker keeps a workflow's run to the message Run. Clients read only that
-// message, so nothing else outside the workers knows the format, which docs/internals/workflows.md specifies.
+// Converts the JSON state in which the SDKs of release 0.7 have stored a workflow's run. Nothing else knows that
+// format.
 //
-// Read next: durable/actors/inspect/inspect_runs.cc.
+//   workflow               1, which marks the actor as a run
+//   status                 "pending", "running", "completed", "failed" or "cancelled"
+//   input, first_input     of the last restart, and of the start if there was a restart
+//   started_ms, ended_ms
+//   epoch, epoch_ms        the number of restarts, and the time of the last one
+//   log                    the entries: kind, name, until_ms, unsent; and done_ms with result, error or timed_out
+//   signals                the unread ones: name, value
+//   cancel                 present once `cancel` has arrived; see OldCancellation
+//   result, error          an error has a code, such as "NOT_FOUND", and a message
+//   turn_error             what the function raised in the turn of `start`
 #ifndef TROUPE_DURABLE_WORKFLOWS_JSON_RUN_H_
 #define TROUPE_DURABLE_WORKFLOWS_JSON_RUN_H_
 
@@ -9,27 +18,23 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "troupe/actor/v1/virtual.pb.h"
+#include "durable/workflows/run_log.h"
 
 namespace troupe::durable {
 
 struct ConvertedRun {
-  actor::v1::Run run;
-  // What the function raised in the turn of `start`. That turn succeeds, so the actor's inbox has no error for it.
+  pb::StoredRun stored;
+  RunLog log;
+  // The turn of `start` succeeded despite this error, so the actor's inbox does not have it.
   std::string turn_error;
 };
 
-// A summary has the fields that ListRuns returns. It costs no work for each entry, and does not check the entries.
+// A summary is enough for SummarizeRun. It costs no work for each entry, and does not check the entries.
 enum class RunDetail { kSummary, kWhole };
 
 // The error names the actor. It is FAILED_PRECONDITION if the state is not that of a run or has a later format, and
 // DATA_LOSS if a field is malformed. `state_json` must be UTF-8.
 absl::StatusOr<ConvertedRun> RunFromJson(const std::string& actor, std::string_view state_json, RunDetail detail);
-
-bool HasFinished(const actor::v1::Run& run);
-
-// The name of the actor that executes the call `run.entries(index)`.
-std::string StepActorOf(const actor::v1::Run& run, int index);
 
 }  // namespace troupe::durable
 

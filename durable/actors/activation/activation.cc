@@ -19,12 +19,17 @@ constexpr size_t kParsedOverhead = 256;
 
 }  // namespace
 
-void Activation::Load(LoadedActor actor, bool in_process) {
+absl::Status Activation::Load(LoadedActor actor, bool in_process) {
   record_.Load(std::move(actor.head), actor.version);
   inbox_.Load(std::move(actor.inbox), in_process);
   outbox_.Load(std::move(actor.outbox));
-  effects_.set_events(std::move(actor.events));
+  if (!record_.head().has_run()) {
+    effects_.set_events(std::move(actor.events));
+  } else if (absl::Status parsed = run_.Load(actor.events); !parsed.ok()) {
+    return parsed;
+  }
   loaded_ = true;
+  return absl::OkStatus();
 }
 
 absl::Status Activation::OnPage(const PageRead& read, std::vector<pb::QueuedMessage> messages) {
@@ -56,13 +61,17 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
     return output;
   }
   if (!conditions.shortage.total) DeleteStrayDueRow();
+  turns_.CancelWithdrawn(now);
+  AdvanceRun();
   AdmitCalls(now);
   StartTurns(now, conditions, output);
   // One commit is in flight at a time. Meanwhile the changes of all the steps above collect for the next one.
   if (!record_.commits().in_flight()) {
     if (!conditions.shortage.total) output.lists_dead_letters = deletion_.Advance(now);
-    Commit(now, output);
+    output.holds_commit = run_.HoldsCommit(turns_.has_batch());
+    if (!output.holds_commit) Commit(now, output);
   }
+  holds_commit_ = output.holds_commit;
   RequestReads(output);
   output.wake_ms = TakeWakeTime(now);
   return output;
@@ -72,6 +81,7 @@ void Activation::AdvanceQueues(const ActorTime& now, const ActorConditions& cond
   const DiskShortage& shortage = conditions.shortage;
   record_.set_shortage(shortage);
   record_.set_number_floor(conditions.number_floor);
+  run_.SetConditions(now, conditions.workflow_keep_ms);
   inbox_.AdvancePage();
   for (pb::QueuedMessage& outcome : outbox_.requests().Advance(now)) {
     // A request's timeout must not pass a reminder that was due before it.
@@ -81,7 +91,24 @@ void Activation::AdvanceQueues(const ActorTime& now, const ActorConditions& cond
   outbox_.set_congested(conditions.congested);
   if (shortage.refusal.ok()) effects_.OnDiskSpace();
   // The outbox deletes the rows of delivered messages, and even that cannot be committed without the disk reserve.
-  if (!shortage.total) outbox_.Advance(now, output.deliveries);
+  if (shortage.total) return;
+  while (std::optional<pb::QueuedMessage> outcome = outbox_.TakeDirectOutcome()) {
+    outcome->set_sent_ms(now.wall_ms);
+    inbox_.AddOutcome(*std::move(outcome));
+    run_.BeginHold();
+  }
+  outbox_.Advance(now, output.deliveries, output.attempts);
+}
+
+void Activation::AdvanceRun() {
+  if (!turns_.has_batch() && run_.Adopt()) {
+    turns_.Reset();
+    // These have waited for a turn. Their routers send them again, and the run then answers them.
+    while (!calls_.asks().empty()) {
+      calls_.Fail(calls_.asks().begin(), Undelivered(CallError::HOST_UNAVAILABLE, record_.name() + " is moving"));
+    }
+  }
+  run_.Advance();
 }
 
 void Activation::AdvanceNonDurable(const ActorTime& now, const ActorConditions& conditions, Output& output) {
@@ -113,7 +140,8 @@ void Activation::AdmitCalls(const ActorTime& now) {
   if (!record_.commits().full() && (!HostIsMissing() || calls_.has_arrivals())) {
     FireReminders(record_, inbox_, now.wall_ms, now);
   }
-  calls_.Admit(inbox_, turns_, deletion_, now);
+  calls_.Admit(inbox_, turns_, deletion_, run_, now);
+  turns_.CancelWithdrawn(now);
 }
 
 void Activation::StartTurns(const ActorTime& now, const ActorConditions& conditions, Output& output) {
@@ -124,8 +152,8 @@ void Activation::StartTurns(const ActorTime& now, const ActorConditions& conditi
   in_backlog_ = conditions.backlogged && can_wait && NeedsOnlyPlace();
   // An actor that keeps sending would never go to the backlog, and each turn could add to its outbox. Deliveries need
   // no turn, so this wait ends. Messages that wait for a retry do not prolong it.
-  delivers_first_ = conditions.short_of_memory && can_wait && outbox_.active() && !conditions.shortage.total;
-  if (deletion_.blocks_calls() || in_backlog_ || delivers_first_) return;
+  delivers_first_ = conditions.short_of_memory && can_wait && outbox_.has_deliveries() && !conditions.shortage.total;
+  if (deletion_.blocks_calls() || in_backlog_ || delivers_first_ || run_.has_stored_messages()) return;
   output.turns = turns_.NextBatch(now, /*checks_state=*/woken_by_.has_value());
 }
 
@@ -158,6 +186,7 @@ InboxStage Activation::stage(const ActorTime& now) const {
 void Activation::CheckInvariants(const ActorTime& now) const {
   turns_.CheckInvariants();
   outbox_.requests().CheckInvariants(now);
+  run_.CheckInvariants();
   const pb::ActorHead& head = record_.head();
   const CommitQueue& commits = record_.commits();
   CHECK_EQ(head.inbox().size(), inbox_.queue().items().size() + head.overflow().messages());
@@ -166,7 +195,7 @@ void Activation::CheckInvariants(const ActorTime& now) const {
   CHECK(!head.deleting() || (!head.has_state() && head.reminders().empty())) << "no turn runs during a deletion";
   CHECK(durable_ || (commits.idle() && inbox_.empty())) << "only a durable actor stores anything";
   CHECK(!in_backlog_ || turns_.idle()) << "an actor in the backlog has no batch";
-  CHECK(commits.idle() || commits.in_flight()) << "changes and replies wait only for a commit";
+  CHECK(commits.idle() || commits.in_flight() || holds_commit_) << "changes and replies wait only for a commit";
   if (!loaded_ || !commits.idle() || record_.shortage().total) return;
   CHECK((inbox_.empty() && outbox_.queue().empty()) || head.due_ms() != 0) << "a new owner finds all work";
   CHECK(!head.has_requests() || head.due_ms() != 0) << "a new owner finds all timeouts";
@@ -218,7 +247,7 @@ int64_t Activation::NextDueTime(const ActorTime& now) const {
   }
   const int64_t inbox_retry = inbox_.paused(now) ? inbox_.queue().status().retry_ms() : 0;
   const int64_t timer = EarlierTime(NextReminder(head), outbox_.requests().due_ms());
-  return EarlierTime(inbox_retry, timer);
+  return EarlierTime(EarlierTime(inbox_retry, head.run().due_ms()), timer);
 }
 
 void Activation::Commit(const ActorTime& now, Output& output) {
@@ -249,7 +278,7 @@ bool Activation::waits_for_host(const ActorTime& now) const {
 int64_t Activation::NextTimer(const ActorTime& now) const {
   int64_t next = 0;
   for (const int64_t timer : {inbox_.queue().status().retry_ms(), turns_.backoff().retry_ms(now), outbox_.retry_ms(),
-                              outbox_.requests().due_ms()}) {
+                              outbox_.requests().due_ms(), record_.head().run().due_ms()}) {
     if (timer > now.wall_ms) next = EarlierTime(next, timer);
   }
   // The reminders behind an overdue one count too, since each adds to the waiting work.
@@ -294,7 +323,7 @@ size_t Activation::BacklogMemoryUsage() const {
 }
 
 size_t Activation::BytesOfRows() const {
-  size_t bytes = 0;
+  size_t bytes = run_.MemoryUsage();
   for (const MessageQueue* queue : {&inbox_.queue(), &outbox_.queue()}) {
     bytes += queue->bytes() + queue->items().size() * kParsedOverhead;
   }

@@ -20,6 +20,7 @@
 #include "durable/actors/activation/deletion.h"
 #include "durable/actors/activation/inbox.h"
 #include "durable/actors/activation/outbox.h"
+#include "durable/actors/activation/run_driver.h"
 #include "durable/actors/activation/turn_runner.h"
 #include "durable/actors/activation/waiting_calls.h"
 #include "durable/actors/rows/loaded_actor.h"
@@ -37,6 +38,7 @@ struct ActorConditions {
   std::string_view congested = {};  // see Outbox::congested
   uint64_t number_floor = 0;        // as in ClusterMap
   bool short_of_memory = false;     // its type has used up its share of the BacklogMemory
+  uint64_t workflow_keep_ms = 0;    // as in the catalog's declaration of its type
 };
 
 // Where the next message of an inbox is on its way to a handler.
@@ -52,7 +54,9 @@ class Activation {
     bool check = false;  // see CommitQueue::BeginCheck
     std::vector<RowRead> reads;
     std::vector<pb::OwnerCall> deliveries;
+    std::vector<pb::TurnBatch> attempts;  // of other actors; see direct_attempts.h
     std::vector<actor::v1::Call> tells;
+    bool holds_commit = false;        // EndHold must be called soon; see RunDriver::BeginHold
     bool lists_dead_letters = false;  // for OnDeadLetters
     bool drops_instance = false;      // at its host
     // Wake must be called at this time, which the due index may not have; 0 if there is none.
@@ -63,10 +67,10 @@ class Activation {
   Activation(std::string name, bool durable, OwnerIdentity& owner, TypeStats& stats)
       : durable_(durable),
         record_(std::move(name), owner, stats),
-        turns_(durable, owner, record_, calls_, inbox_, effects_) {}
+        turns_(durable, owner, record_, calls_, inbox_, effects_, run_) {}
 
   // See Inbox::Load for `in_process`.
-  void Load(LoadedActor actor, bool in_process = false);
+  absl::Status Load(LoadedActor actor, bool in_process = false);
   void set_instance(InstanceRef instance) { turns_.set_instance(std::move(instance)); }
   void Add(WaitingCall&& call) { calls_.Add(std::move(call)); }
   // For a new activation, whose first call is at its host already; see BatchOfDirectCall. OnTurns must follow.
@@ -85,6 +89,11 @@ class Activation {
   void OnDelivered(std::string target, absl::Status status) {
     outbox_.OnDelivered(std::move(target), std::move(status));
   }
+  void OnAttempted(const std::string& target, absl::StatusOr<pb::TurnResults> results) {
+    outbox_.OnAttempted(target, std::move(results));
+  }
+  bool holds_commit() const { return holds_commit_; }
+  void EndHold() { run_.EndHold(); }
   // The commit or the check has succeeded, and the head has this version.
   void OnCommitted(uint64_t version);
   // Fails all calls; the arguments are those of CommitQueue::Abort. Nothing may be called afterwards.
@@ -111,7 +120,10 @@ class Activation {
   // The earliest retry, timeout or reminder that is in the future; 0 if there is none.
   int64_t NextTimer(const ActorTime& now) const;
   // Whether Load needs no more than the head to rebuild an idle activation.
-  bool is_only_head() const { return inbox_.empty() && outbox_.queue().empty() && effects_.events().empty(); }
+  bool is_only_head() const {
+    const pb::ActorJournal& journal = record_.head().journal();
+    return inbox_.empty() && outbox_.queue().empty() && journal.last() == journal.snapshot();
+  }
   size_t MemoryUsage() const;
   // The memory that it holds for the sake of stored messages, with the copies in a batch; 0 if it has no such message.
   // Unlike MemoryUsage, this is cheap enough for each Advance.
@@ -139,6 +151,7 @@ class Activation {
   // The steps of Advance.
   void AdvanceQueues(const ActorTime& now, const ActorConditions& conditions, Output& output);
   void AdvanceNonDurable(const ActorTime& now, const ActorConditions& conditions, Output& output);
+  void AdvanceRun();
   void DeleteStrayDueRow();
   void AdmitCalls(const ActorTime& now);
   void StartTurns(const ActorTime& now, const ActorConditions& conditions, Output& output);
@@ -166,13 +179,16 @@ class Activation {
   bool in_backlog_ = false;
   // The last Advance has held the inbox back until the outbox is delivered, because memory is short.
   bool delivers_first_ = false;
+  // The last Advance has begun no commit, because the run's replay is about to add to it.
+  bool holds_commit_ = false;
   ActorRecord record_;
   WaitingCalls calls_{record_};
   Outbox outbox_{record_};
   Inbox inbox_{record_, outbox_};
-  TurnEffects effects_{durable_, record_, calls_, inbox_, outbox_};
+  RunDriver run_{record_, inbox_, outbox_};
+  TurnEffects effects_{durable_, record_, calls_, inbox_, outbox_, run_};
   TurnRunner turns_;
-  Deletion deletion_{record_, calls_, inbox_, turns_};
+  Deletion deletion_{record_, calls_, inbox_, turns_, run_};
   // The argument of Wake, from that call until the end of the next Advance of the loaded actor.
   std::optional<int64_t> woken_by_;
   // The timer that the driver was given last while the actor was busy and overdue, so that each Advance does not report

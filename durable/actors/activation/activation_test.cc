@@ -128,7 +128,7 @@ class ActivationTest : public ::testing::Test {
     LoadedActor stored;
     stored.version = kVersion;
     stored.head.mutable_state()->set_protobuf("stored");
-    activation_.Load(std::move(stored));
+    EXPECT_TRUE(activation_.Load(std::move(stored)).ok());
   }
 
   // Its result is results_[slot].

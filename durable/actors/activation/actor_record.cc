@@ -16,7 +16,7 @@ void ActorRecord::Load(pb::ActorHead head, uint64_t version) {
 // No stored counter would do, because a restore or a recovery sets it back.
 void ActorRecord::AssignId(pb::QueuedMessage& message, const std::string& target) {
   if (!message.id().empty()) return;
-  message.set_id(FormatMessageId(ShortNameOf(target).value_or(target), owner_.token, ++owner_.last_number));
+  message.set_id(FormatMessageId(ShortNameOf(target).value_or(target), owner_.token, TakeNumber()));
 }
 
 absl::Status ActorRecord::AdmitChange(bool adds_data) {
@@ -40,7 +40,7 @@ void ActorRecord::SetDue(int64_t due_ms) {
 }
 
 void ActorRecord::MarkSuspended(const absl::Status& error, const ActorTime& now) {
-  const bool has_state = head_.has_state() || head_.journal().last() > head_.journal().deleted();
+  const bool has_state = head_.has_state() || head_.has_run() || head_.journal().last() > head_.journal().deleted();
   if (head_.has_suspension() || !has_state || !shortage_.refusal.ok()) return;
   pb::ActorSuspension& suspension = *mutable_head().mutable_suspension();
   suspension.set_since_ms(now.wall_ms);

@@ -58,6 +58,9 @@ class ActorRecord {
   CommitQueue& commits() { return commits_; }
   const CommitQueue& commits() const { return commits_; }
 
+  uint64_t owner_token() const { return owner_.token; }
+  // A number that the owner gives out only once.
+  uint64_t TakeNumber() { return ++owner_.last_number; }
   // Gives a message for the actor `target` its ID, unless it has one.
   void AssignId(pb::QueuedMessage& message, const std::string& target);
 

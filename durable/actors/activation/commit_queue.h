@@ -36,11 +36,15 @@ class CommitQueue {
 
   // These add to the open batch. Without a value, the row is deleted.
   void Write(RowKey key, std::optional<std::string> value);
+  // Takes back the write of a row that did not exist before the open batch.
+  void Unwrite(const RowKey& key) { open_.rows.erase(key); }
   void MarkHeadChanged() { open_.changed = true; }
   // Without this, the batch is committed even on a full disk.
   void MarkAddsData() { open_.adds_data = true; }
   // Replies once all writes so far are committed, and the head has been checked since this call.
   void ReplyAfterCommit(Waiter waiter);
+  // Replaces the result of the open batch's first reply.
+  void FailFirstWaiter(const absl::Status& error) { open_.waiters.front().result = error; }
   // Holds a tell until the batch, which must have a change, is committed. Abort drops it.
   void TellAfterCommit(actor::v1::Call tell);
   // The tells that wait for no commit. Their sender removes them.
@@ -58,6 +62,7 @@ class CommitQueue {
   bool full() const;
   bool changed() const { return open_.changed; }
   bool has_waiters() const { return !open_.waiters.empty(); }
+  size_t waiters() const { return open_.waiters.size(); }
   bool in_flight() const { return flying_.has_value(); }
   bool owes_replies() const { return has_waiters() || (in_flight() && !flying_->waiters.empty()); }
   const std::vector<std::string>& traces_in_flight() const { return flying_->traces; }

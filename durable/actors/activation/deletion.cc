@@ -18,15 +18,10 @@ void MarkDeleted(ActorRecord& record) {
   pb::ActorHead& head = record.mutable_head();
   head.set_deleting(true);
   head.clear_state();
+  head.clear_run();
   head.clear_reminders();
   DropPendingOutcomes(head);
-  if (head.journal().last() == 0) return;
-  // A projection would take new events for duplicates if their numbers began at 1 again.
-  pb::ActorJournal& journal = *head.mutable_journal();
-  if (!IsPurging(journal)) journal.set_purged(journal.truncated());
-  journal.set_deleted(journal.last());
-  journal.set_truncated(journal.last());
-  journal.set_snapshot(journal.last());
+  DropJournal(head);
 }
 
 // A job that sends each step to itself would outlive its deletion. The mark makes duplicates of such messages, also of
@@ -40,6 +35,16 @@ void DropSendsToSelf(ActorRecord& record, const ActorTime& now) {
 }
 
 }  // namespace
+
+void DropJournal(pb::ActorHead& head) {
+  if (head.journal().last() == 0) return;
+  // A projection would take new events for duplicates if their numbers began at 1 again.
+  pb::ActorJournal& journal = *head.mutable_journal();
+  if (!IsPurging(journal)) journal.set_purged(journal.truncated());
+  journal.set_deleted(journal.last());
+  journal.set_truncated(journal.last());
+  journal.set_snapshot(journal.last());
+}
 
 void BeginSelfDeletion(ActorRecord& record) {
   MarkDeleted(record);
@@ -66,11 +71,18 @@ void Deletion::Begin() {
   for (auto ask = calls_.asks().begin(); ask != calls_.asks().end();) {
     ask = calls_.Fail(ask, DeletedError(record_.name(), ask->at_host));
   }
+  if (record_.head().has_run()) run_.BeginDeletion();
+  if (!run_.has_withdrawals()) RemoveData();
+}
+
+void Deletion::RemoveData() {
   MarkDeleted(record_);
+  run_.Forget();
 }
 
 bool Deletion::Advance(const ActorTime& now) {
-  const bool lists = blocks_calls() && EmptyQueues(now);
+  if (record_.head().run().deleting() && !run_.has_withdrawals()) RemoveData();
+  const bool lists = record_.head().deleting() && EmptyQueues(now);
   PurgeJournal();
   return lists;
 }
@@ -115,6 +127,9 @@ void Deletion::PurgeJournal() {
     journal.set_purged(SequenceAfter(journal.gaps(), journal.purged()));
     record_.Delete(record_.keys().Event(journal.purged()));
   }
+  const pb::ActorHead& head = record_.head();
+  if (head.journal().transient() && !head.has_run() && !IsPurging(head.journal()))
+    record_.mutable_head().clear_journal();
 }
 
 }  // namespace troupe::durable

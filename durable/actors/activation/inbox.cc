@@ -12,8 +12,10 @@
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/activation/request_outcomes.h"
+#include "durable/actors/activation/run_driver.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/retry_policy.h"
+#include "durable/workflows/run_names.h"
 
 namespace troupe::durable {
 namespace {
@@ -77,6 +79,7 @@ void Inbox::Load(std::vector<pb::QueuedMessage> messages, bool in_process) {
   }
   queue_.Load(std::move(messages));
   committed_ = committing_ = Current();
+  OnUnknownStarts();
 }
 
 bool Inbox::full() const {
@@ -85,6 +88,10 @@ bool Inbox::full() const {
 }
 
 void Inbox::Push(pb::QueuedMessage message) {
+  if (!run_->Receive(message)) Enqueue(std::move(message));
+}
+
+void Inbox::Enqueue(pb::QueuedMessage message) {
   record_.AssignId(message, record_.name());
   // Operators name a message by its number, when they skip it or replay it as a dead letter.
   if (queue_.status().last() < record_.number_floor()) {
@@ -138,6 +145,7 @@ absl::Status Inbox::AdmitMessages(uint32_t capacity) {
 // Actors that send in a cycle would deadlock if a full inbox refused them. So an inbox overflows, and refuses
 // deliveries only once it is flooded.
 absl::Status Inbox::AdmitDelivery(const pb::OwnerCall& delivery) {
+  if (absl::Status space = run_->AdmitDelivery(delivery); !space.ok()) return space;
   const bool has_response = std::ranges::any_of(delivery.messages(), &pb::QueuedMessage::response);
   if (!IsFlooded(record_.head(), record_.settings().queue_limit, has_response)) {
     return record_.AdmitChange(/*adds_data=*/true);
@@ -206,12 +214,45 @@ void Inbox::AddDelivered(const pb::QueuedMessage& sent, const std::string& sende
   message.mutable_call()->clear_actor();
   message.set_sender(sender);
   record_.commits().AddTrace(TraceContextOf(message.call()));
+  if (sent.withdrawal() != pb::QueuedMessage::NONE && !run_->is_run()) return Withdraw(message);
   const bool is_outcome = sent.response() || sent.request() != 0 || is_timed_reply;
   if (is_outcome) {
     AddOutcome(std::move(message));
   } else {
     Push(std::move(message));
   }
+}
+
+// Only one run sends to a step's actor, and one request at a time. If that request is not here, it has its outcome.
+void Inbox::Withdraw(const pb::QueuedMessage& withdrawal) {
+  for (const auto& [sequence, item] : queue_.items()) {
+    if (IsWithdrawalOf(withdrawal, item.message)) record_.mutable_head().set_withdrawn(sequence);
+  }
+}
+
+void Inbox::CancelWithdrawn(const ActorTime& now) {
+  // No attempt begins during a pause, and OnFailed has noted those before it.
+  const bool is_unsure = queue_.front().sequence() <= unsure_through_ && !paused(now);
+  const bool may_have_run = is_unsure || queue_.front().may_have_run() || queue_.status().may_have_run();
+  OnHandled(absl::CancelledError("the run was cancelled, and has withdrawn the step"), now, {.not_run = !may_have_run});
+}
+
+bool Inbox::HasReplay() const {
+  return record_.head().has_run() && !queue_.empty() && queue_.front().call().message() == kReplayMessage &&
+         queue_.front().sender().empty();
+}
+
+// It passes through the queue to get a number.
+void Inbox::AddDeadLetter(pb::QueuedMessage message, const absl::Status& error, const ActorTime& now) {
+  Enqueue(std::move(message));
+  const uint64_t sequence = queue_.status().last();
+  StoreDeadLetter(queue_.items().at(sequence).message, error, now);
+  Remove(sequence);
+}
+
+void Inbox::RemoveFirst(const absl::Status& refusal, const ActorTime& now) {
+  if (!refusal.ok()) StoreDeadLetter(queue_.front(), refusal, now);
+  Remove(queue_.front().sequence());
 }
 
 std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, const ActorTime& now) {
@@ -224,6 +265,8 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
   if (call.kind() == pb::OwnerCall::REPLAY) {
     if (absl::Status replayed = Replay(**row, now); !replayed.ok()) return replayed;
   }
+  // The letter may have been a run's `replay`, without which the run would hang.
+  run_->QueueReplay();
   record_.Delete(key);
   const bool were_full = record_.head().dead_letters() >= kMaxDeadLetters;
   record_.mutable_head().set_dead_letters(record_.head().dead_letters() - 1);
@@ -269,6 +312,11 @@ std::optional<CallResult> Inbox::Skip(uint64_t sequence, const ActorTime& now) {
   };
   if (queue_.empty() || queue_.front().sequence() != sequence) {
     return refusal(absl::StatusCode::kNotFound, "is not the first in its inbox; it may have been handled or skipped");
+  }
+  if (HasReplay()) {
+    return refusal(absl::StatusCode::kFailedPrecondition,
+                   "runs the workflow's function, and the run would hang without it; deploy a worker that can "
+                   "continue the run, or end the run with `troupe actor delete`");
   }
   if (!failing()) {
     return refusal(absl::StatusCode::kFailedPrecondition,
@@ -367,10 +415,10 @@ uint64_t Inbox::HarmlessStart() const {
   return committed_.starts > crashed ? committed_.first : 0;
 }
 
-void Inbox::OnHandled(const CallResult& result, const ActorTime& now) {
+void Inbox::OnHandled(const CallResult& result, const ActorTime& now, const RequestFailure& failure) {
   CHECK(!queue_.empty()) << "only the first message is handled";
   const pb::QueuedMessage& message = queue_.front();
-  if (message.has_tag()) outbox_.Respond(message, result, now);
+  if (message.has_tag()) outbox_.Respond(message, result, now, failure);
   record_.stats().queue_millis.Record(static_cast<uint64_t>(std::max<int64_t>(0, now.wall_ms - message.sent_ms())));
   Remove(message.sequence());
 }
@@ -380,6 +428,9 @@ void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, cons
   status.clear_starts();  // The turn has finished, so the message has not crashed its host.
   status.clear_blocked();
   status.set_booking(turn.booking());
+  if (queue_.front().step() && (turn.booking().empty() || queue_.front().sequence() <= unsure_through_)) {
+    status.set_may_have_run(true);
+  }
   const bool ask_was_delayed = std::exchange(ask_delayed_, false);
   // Overload is not the message's fault, so it uses up no attempt, unless the policy allows only one.
   const bool for_load = ask_was_delayed && IsTransientCode(error.code()) && turn.retry().max_attempts() != 1 &&
@@ -403,17 +454,18 @@ void Inbox::CountFailure(const absl::Status& error, const pb::TurnResult& turn, 
   status.set_failures(status.failures() + 1);
   if (status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
   const std::optional<Duration> pause = RetryPauseAfter(status.failures(), turn, now);
-  if (!pause.has_value()) return GiveUp(error, now);
   // A handler whose result can never commit would otherwise repeat its side effects for as long as the policy allows.
-  if (turn.invalid_result() && status.failures() >= kMaxTurnAttempts) return GiveUp(error, now);
+  const bool is_hopeless = turn.invalid_result() && status.failures() >= kMaxTurnAttempts && !HasReplay();
   // For a request, such an error is the answer, and its sender is waiting for that.
-  if (queue_.front().has_tag() && IsFinalError(error)) return GiveUp(error, now);
+  const bool is_answer = queue_.front().has_tag() && IsFinalError(error);
+  if (!pause.has_value() || is_hopeless || is_answer) return GiveUp(error, now, turn.error_type());
   Pause(error, *pause, now);
 }
 
 std::optional<Duration> Inbox::RetryPauseAfter(uint32_t attempts, const pb::TurnResult& turn,
                                                const ActorTime& now) const {
-  RetryPolicy policy = RetryPolicyFromProto(turn.retry());
+  // A run waits for a deployment that fixes its function, however long that takes.
+  RetryPolicy policy = HasReplay() ? RetryPolicy{.max_attempts = UINT32_MAX} : RetryPolicyFromProto(turn.retry());
   if (!record_.settings().retry_jitter) policy.jitter = false;
   const Duration elapsed = absl::Milliseconds(now.wall_ms - queue_.status().failing_since_ms());
   return NextRetryPause(policy, attempts, elapsed, JitterSource(record_.name(), attempts));
@@ -437,6 +489,7 @@ void Inbox::WaitForRateLimit(const absl::Status& reason, const pb::TurnResult& t
 void Inbox::OnStalled(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now) {
   pb::ActorQueue& status = queue_.mutable_status();
   status.clear_starts();
+  if (queue_.front().step()) status.set_may_have_run(true);
   status.set_stalls(status.stalls() + 1);
   status.set_blocked(status.stalls() >= kStallsOfBlockedInbox);
   // A full outbox is not the message's fault, so those stalls never add up to kMaxStalls.
@@ -453,6 +506,7 @@ void Inbox::OnStalled(const absl::Status& error, const pb::TurnResult& turn, con
 }
 
 void Inbox::OnPostponed() {
+  OnUnknownStarts();
   // The turn has finished without a crash. But while even the disk reserve is used up, a change would only make the
   // next commit fail; see DiskShortage.
   if (queue_.status().starts() > 0 && !record_.shortage().total) queue_.mutable_status().clear_starts();
@@ -475,8 +529,9 @@ void Inbox::OnHostFailed(const absl::Status& error, uint64_t last_sent) {
 
 bool Inbox::OnNoHandler(const absl::Status& error, Duration waited, const ActorTime& now) {
   if (queue_.empty() || record_.shortage().total) return true;
-  // A request does not wait for a newer host, because its sender can be told of the failure and react to it.
-  if (queue_.front().has_tag()) {
+  // A request does not wait for a newer host, because its sender can be told of the failure and react to it. But a run
+  // would take that failure of a step for one of its business, and compensate.
+  if (queue_.front().has_tag() && !queue_.front().step()) {
     OnFailed(error, pb::TurnResult(), now);
     return false;
   }
@@ -485,7 +540,7 @@ bool Inbox::OnNoHandler(const absl::Status& error, Duration waited, const ActorT
   // each use of mutable_status() causes a commit.
   if (!failing()) queue_.mutable_status().set_deferrals(1);
   if (!queue_.status().blocked()) queue_.mutable_status().set_blocked(true);
-  if (waited < kMaxWaitForHandler) return true;
+  if (waited < kMaxWaitForHandler || queue_.front().step() || HasReplay()) return true;
   GiveUp(error, now);
   return false;
 }
@@ -504,7 +559,7 @@ void Inbox::Pause(const absl::Status& error, Duration pause, const ActorTime& no
 }
 
 // The first message becomes a dead letter. A request does not, because its sender gets the error as the outcome.
-void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {
+void Inbox::GiveUp(const absl::Status& error, const ActorTime& now, const std::string& error_type) {
   CHECK(!queue_.empty()) << "only the first message is given up";
   if (!queue_.front().has_tag()) {
     if (record_.head().dead_letters() >= kMaxDeadLetters) {
@@ -514,17 +569,20 @@ void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {
       queue_.mutable_status().set_blocked(true);
       return Pause(absl::ResourceExhaustedError(DeadLettersFullText() + CauseOf(error)), kDeadLettersFullPause, now);
     }
-    pb::QueuedMessage letter = queue_.front();
-    letter.set_error(CauseOf(error));
-    letter.set_failed_ms(now.wall_ms);
-    record_.Put(record_.keys().DeadLetter(letter.sequence()), StoredBytesOf(letter));
-    record_.mutable_head().set_dead_letters(record_.head().dead_letters() + 1);
-    ++record_.stats().dead_letters;
-    static LogLimit limit;
-    LOG_IF(WARNING, limit.NextWithoutTimer() != 0) << "a message to " << QuotedExcerpt(record_.name())
-                                                   << " became a dead letter: " << QuotedExcerpt(letter.error());
+    StoreDeadLetter(queue_.front(), error, now);
   }
-  OnHandled(error, now);
+  OnHandled(error, now, {.error_type = error_type});
+}
+
+void Inbox::StoreDeadLetter(pb::QueuedMessage letter, const absl::Status& error, const ActorTime& now) {
+  letter.set_error(CauseOf(error));
+  letter.set_failed_ms(now.wall_ms);
+  record_.Put(record_.keys().DeadLetter(letter.sequence()), StoredBytesOf(letter));
+  record_.mutable_head().set_dead_letters(record_.head().dead_letters() + 1);
+  ++record_.stats().dead_letters;
+  static LogLimit limit;
+  LOG_IF(WARNING, limit.NextWithoutTimer() != 0)
+      << "a message to " << QuotedExcerpt(record_.name()) << " became a dead letter: " << QuotedExcerpt(letter.error());
 }
 
 void Inbox::Remove(uint64_t sequence) {
@@ -538,6 +596,7 @@ void Inbox::Remove(uint64_t sequence) {
     start_batch_ = 0;
     if (sequence >= record_.head().last_suspect()) record_.mutable_head().clear_last_suspect();
   }
+  if (IsWithdrawn(sequence)) record_.mutable_head().clear_withdrawn();
   queue_.Erase(sequence);
 }
 

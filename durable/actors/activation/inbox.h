@@ -25,11 +25,15 @@
 
 namespace troupe::durable {
 
+class RunDriver;
+
 class Inbox {
  public:
   Inbox(ActorRecord& record, Outbox& outbox)
       : record_(record), outbox_(outbox), queue_(record, MessageQueue::Side::kInbox) {}
 
+  // It gets the messages of a workflow's run in place of the queue.
+  void set_run(RunDriver& run) { run_ = &run; }
   // `in_process`: the handlers run in the owner's process, so one of the first messages may have crashed the last
   // owner.
   void Load(std::vector<pb::QueuedMessage> messages, bool in_process);
@@ -53,6 +57,21 @@ class Inbox {
   void RemoveTicks(const std::string& reminder);
   // For a self-deletion: removes those in memory, while the open batch has space. Returns whether none is left there.
   bool RemoveTicksAndOutcomes();
+
+  // The next four are for a run. Enqueue adds a message that the run does not take at once.
+  void Enqueue(pb::QueuedMessage message);
+  bool HasReplay() const;
+  void AddDeadLetter(pb::QueuedMessage message, const absl::Status& error, const ActorTime& now);
+  // The run has taken the first message without a turn, or has refused it with this error.
+  void RemoveFirst(const absl::Status& refusal, const ActorTime& now);
+
+  // Whether the sender of this request has withdrawn it, so that no further attempt may begin.
+  bool IsWithdrawn(uint64_t sequence) const { return sequence == record_.head().withdrawn(); }
+  bool first_is_withdrawn() const { return !queue_.empty() && IsWithdrawn(queue_.front().sequence()); }
+  // Answers the first message, which is withdrawn, while no host has it.
+  void CancelWithdrawn(const ActorTime& now);
+  // A host may have started the handlers of the messages so far, and nothing is stored about that.
+  void OnUnknownStarts() { unsure_through_ = queue_.status().last(); }
 
   // The first messages, which are in memory, and the later ones, which are only on disk.
   const MessageQueue& queue() const { return queue_; }
@@ -92,7 +111,7 @@ class Inbox {
   uint64_t HarmlessStart() const;
 
   // What became of the first message. A turn that stalled could not send its messages.
-  void OnHandled(const CallResult& result, const ActorTime& now);
+  void OnHandled(const CallResult& result, const ActorTime& now, const RequestFailure& failure = {});
   // `turn` says when to try again.
   void OnFailed(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now);
   // Load has delayed an ask of the running turn. If that fails with a transient error, it does not count as an attempt.
@@ -135,11 +154,14 @@ class Inbox {
   std::optional<Duration> RetryPauseAfter(uint32_t attempts, const pb::TurnResult& turn, const ActorTime& now) const;
   void WaitForRateLimit(const absl::Status& reason, const pb::TurnResult& turn, const ActorTime& now);
   void NoteError(const absl::Status& error);
-  void GiveUp(const absl::Status& error, const ActorTime& now);
+  void GiveUp(const absl::Status& error, const ActorTime& now, const std::string& error_type = "");
+  void StoreDeadLetter(pb::QueuedMessage letter, const absl::Status& error, const ActorTime& now);
+  void Withdraw(const pb::QueuedMessage& withdrawal);
   void Remove(uint64_t sequence);
 
   ActorRecord& record_;
   Outbox& outbox_;
+  RunDriver* run_ = nullptr;
   MessageQueue queue_;
   InboxOverflow overflow_{record_, queue_};
   Position committing_;  // The inbox as the commit that was begun last writes it.
@@ -147,6 +169,8 @@ class Inbox {
   // The messages up to this sequence number are suspects. It only grows. It exceeds the head's `last_suspect` if Load
   // has suspected messages, since that is not stored.
   uint64_t suspect_through_ = 0;
+  // See OnUnknownStarts. It includes the messages that were loaded, since the last owner may have started those.
+  uint64_t unsure_through_ = 0;
   // The batch of writes that counts the first message's next start. It is 0 until CountStart, and again once that
   // attempt has ended or the count is taken back.
   uint64_t start_batch_ = 0;

@@ -40,10 +40,15 @@ void MessageQueue::Add(pb::QueuedMessage message, uint64_t batch) {
 }
 
 void MessageQueue::Erase(uint64_t sequence) {
-  bytes_ -= items_.extract(sequence).mapped().bytes;
+  const auto item = items_.extract(sequence);
+  bytes_ -= item.mapped().bytes;
   --gauge();
   mutable_status().set_size(status().size() - 1);
-  record_.Delete(KeyOf(sequence));
+  if (item.mapped().batch == record_.commits().open_batch()) {
+    record_.commits().Unwrite({KeyOf(sequence), SystemKind::kActor});
+  } else {
+    record_.Delete(KeyOf(sequence));
+  }
 }
 
 bool MessageQueue::full() const { return items_.size() >= record_.settings().queue_limit || bytes_ >= kMaxQueueBytes; }

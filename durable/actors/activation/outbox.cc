@@ -27,12 +27,15 @@ absl::Status ErrorForRequester(const absl::Status& error) {
   return {error.code(), is_separable ? text : absl::StrCat(chosen, kCausedBy, text)};
 }
 
-actor::v1::Call ResponseTo(const pb::QueuedMessage& request, const CallResult& result, bool timed_out = false) {
+actor::v1::Call ResponseTo(const pb::QueuedMessage& request, const CallResult& result, bool timed_out = false,
+                           const RequestFailure& failure = {}) {
   const absl::Status error = ErrorForRequester(result.status());
   actor::v1::Call call;
   if (!request.reply_method().empty()) {
     call.set_message(request.reply_method());
-    call.set_json(OutcomeAsJson(request.context_json(), result.ok() ? result : CallResult(error), timed_out));
+    const RequestFailure details = request.step() ? failure : RequestFailure();
+    call.set_json(result.ok() ? OutcomeAsJson(request.context_json(), result, timed_out)
+                              : OutcomeAsJson(request.context_json(), error, timed_out, details));
     return call;
   }
   actor::v1::Response response;
@@ -55,7 +58,40 @@ actor::v1::Call TimeoutOutcomeOf(const pb::QueuedMessage& request) {
 
 }  // namespace
 
+void Outbox::Load(std::vector<pb::QueuedMessage> messages) {
+  queue_.Load(std::move(messages));
+  direct_.OnLoaded();
+}
+
+void Outbox::SendStep(pb::QueuedMessage request, const ActorTime& now) {
+  const std::string target = request.call().actor();
+  Send(std::move(request), now);
+  direct_.Allow(target);
+}
+
+void Outbox::OnAttempted(const std::string& target, absl::StatusOr<pb::TurnResults> results) {
+  direct_.OnResults(target, std::move(results));
+  may_deliver_ = true;
+}
+
+std::optional<pb::QueuedMessage> Outbox::TakeDirectOutcome() {
+  if (!direct_.has_successes() || record_.commits().full()) return std::nullopt;
+  // The step has run, so its outcome is recorded even on a full disk. At most 64 attempts were under way.
+  DirectAttempts::Success success = *direct_.TakeSuccess();
+  const pb::QueuedMessage& request = queue_.items().at(success.request).message;
+  pb::QueuedMessage outcome;
+  *outcome.mutable_call() = ResponseTo(request, std::move(success.reply));
+  SetTraceContext(*outcome.mutable_call(), TraceContextOf(request.call()));
+  outcome.set_sender(request.call().actor());
+  outcome.set_response(true);
+  outcome.set_request(success.request);
+  queue_.Erase(success.request);
+  may_deliver_ = true;  // A withdrawal may have waited for the attempt.
+  return outcome;
+}
+
 void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
+  if (message.withdrawal() != pb::QueuedMessage::NONE) direct_.Forbid(message.call().actor());
   message.set_sent_ms(now.wall_ms);
   if (message.has_tag()) ExpectOutcome(record_, message);
   if (message.timeout_ms() != 0) requests_.Open(message, TimeoutOutcomeOf(message), now);
@@ -64,9 +100,10 @@ void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
   queue_.Push(std::move(message));
 }
 
-void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result, const ActorTime& now) {
+void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result, const ActorTime& now,
+                     const RequestFailure& failure) {
   pb::QueuedMessage message;
-  *message.mutable_call() = ResponseTo(request, result);
+  *message.mutable_call() = ResponseTo(request, result, /*timed_out=*/false, failure);
   message.mutable_call()->set_actor(request.sender());
   message.set_response(true);
   message.set_request(request.request());
@@ -89,7 +126,8 @@ absl::Status Outbox::CheckSpace() const {
                                   " messages: retry later; `troupe actor describe` shows why"));
 }
 
-void Outbox::Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliveries) {
+void Outbox::Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliveries,
+                     std::vector<pb::TurnBatch>& attempts) {
   while (!finished_.empty() && !record_.commits().full()) {
     Finish(finished_.back().first, finished_.back().second, now);
     finished_.pop_back();
@@ -99,7 +137,10 @@ void Outbox::Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliverie
     failed_.clear();
     may_deliver_ = true;
   }
-  if (std::exchange(may_deliver_, false)) BeginDeliveries(deliveries);
+  if (!std::exchange(may_deliver_, false)) return;
+  direct_.Begin(
+      now, [this](const std::string& target) { return in_flight_.contains(target); }, attempts);
+  BeginDeliveries(deliveries);
 }
 
 void Outbox::Finish(const std::string& target, const absl::Status& status, const ActorTime& now) {
@@ -107,6 +148,7 @@ void Outbox::Finish(const std::string& target, const absl::Status& status, const
   may_deliver_ = true;
   if (status.ok()) {
     for (const uint64_t sequence : sequences) queue_.Erase(sequence);
+    direct_.OnDelivered(target);
     record_.stats().delivered += sequences.size();
     if (!failed_.empty()) return;
     queue_.mutable_status().clear_failures();
@@ -131,6 +173,7 @@ std::set<std::string> Outbox::SelectTargets() {
     const std::string& target = next->second.message.call().actor();
     if (!record_.commits().IsCommitted(next->second.batch) || in_flight_.contains(target) || failed_.contains(target))
       continue;
+    if (direct_.Blocks(target)) continue;
     if (targets.insert(target).second) last_selected_ = next->first;
   }
   return targets;
@@ -144,14 +187,18 @@ void Outbox::BeginDeliveries(std::vector<pb::OwnerCall>& deliveries) {
     delivery.set_sender(record_.name());
     std::vector<uint64_t>& sequences = in_flight_[target];
     size_t bytes = 0;
+    bool has_step = false;
     for (const auto& [sequence, item] : queue_.items()) {
       const bool full = sequences.size() == kMaxDeliveryMessages || bytes >= kFullDeliveryBytes;
       if (full || !record_.commits().IsCommitted(item.batch)) break;
       if (item.message.call().actor() != target) continue;
+      // A child that has finished answers each start with its result, and one commit must hold all those answers.
+      if (item.message.step() && std::exchange(has_step, true)) break;
       *delivery.add_messages() = item.message;
       bytes += item.bytes;
       sequences.push_back(sequence);
     }
+    direct_.Annotate(delivery);
   }
 }
 
@@ -159,6 +206,13 @@ bool Outbox::active() const {
   return !in_flight_.empty() || std::ranges::any_of(queue_.items(), [this](const auto& entry) {
     return !failed_.contains(entry.second.message.call().actor());
   });
+}
+
+bool Outbox::has_deliveries() const {
+  return delivering() || std::ranges::any_of(queue_.items(), [this](const auto& entry) {
+           const std::string& target = entry.second.message.call().actor();
+           return !failed_.contains(target) && !direct_.Blocks(target);
+         });
 }
 
 }  // namespace troupe::durable

@@ -32,7 +32,8 @@ bool TurnEffects::Sends(const pb::TurnResult& turn, bool queued) const {
 }
 
 bool TurnEffects::MustWait(const pb::TurnResult& turn, bool queued) const {
-  if (record_.commits().full()) return true;
+  // A restart would drop the entries that the withdrawals name.
+  if (record_.commits().full() || run_.has_withdrawals()) return true;
   return outbox_.queue().full() && Sends(turn, queued) && outbox_.queue().status().failures() == 0 &&
          !record_.shortage().total;
 }
@@ -85,11 +86,10 @@ bool TurnEffects::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const Act
     inbox_.OnFailed(allowed, turn, now);
     return false;
   }
+  if (run_.is_run()) return ApplyReplay(turn, now);
   const CallResult result = ResultOfOutcome(std::move(*turn.mutable_outcome()));
   if (!result.ok()) {
-    // The nodes of a type that the turn sends to may not have started yet.
-    const bool stalled = ErrorOfCall(result.status()).reason() == CallError::UNKNOWN_ACTOR;
-    stalled ? inbox_.OnStalled(result.status(), turn, now) : inbox_.OnFailed(result.status(), turn, now);
+    OnQueuedFailure(result.status(), turn, now);
     return true;
   }
   inbox_.OnHandled(result, now);
@@ -97,10 +97,31 @@ bool TurnEffects::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const Act
   return !turn.deletes_actor();
 }
 
+// A function whose commands were not applied is ahead of its run's history, so its instance is of no further use.
+bool TurnEffects::ApplyReplay(pb::TurnResult& turn, const ActorTime& now) {
+  absl::Status status = ResultOfOutcome(turn.outcome()).status();
+  if (status.ok()) status = run_.CheckCommands(turn);
+  const bool rejects_input = turn.undecodable() && run_.is_new();
+  if (!status.ok() && !rejects_input) {
+    OnQueuedFailure(status, turn, now);
+    return false;
+  }
+  inbox_.OnHandled(actor::v1::Reply(), now);
+  if (status.ok()) return run_.OnCommands(turn);
+  run_.OnInputRejected(status);
+  return false;
+}
+
+void TurnEffects::OnQueuedFailure(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now) {
+  // The nodes of a type that the turn sends to may not have started yet.
+  const bool stalled = ErrorOfCall(error).reason() == CallError::UNKNOWN_ACTOR;
+  stalled ? inbox_.OnStalled(error, turn, now) : inbox_.OnFailed(error, turn, now);
+}
+
 bool TurnEffects::AddsData(const actor::v1::Call& call, const pb::TurnResult& turn, bool queued) const {
   if (record_.MayUseDiskReserve(call)) return false;
   if (turn.events().empty() && turn.has_rows()) return !turn.rows().frees_space();
-  if (!turn.events().empty() || !turn.sends().empty()) return true;
+  if (!turn.events().empty() || !turn.sends().empty() || !turn.commands().empty()) return true;
   // Inboxes must drain, and none fills up meanwhile.
   if (queued) return false;
   if (std::ranges::any_of(turn.reminders(), &pb::ActorReminder::has_call)) return true;

@@ -9,6 +9,7 @@
 #include "durable/actors/activation/actor_record.h"
 #include "durable/actors/activation/inbox.h"
 #include "durable/actors/activation/outbox.h"
+#include "durable/actors/activation/run_driver.h"
 #include "durable/actors/activation/waiting_calls.h"
 #include "durable/actors/wire_messages.h"
 
@@ -16,8 +17,8 @@ namespace troupe::durable {
 
 class TurnEffects {
  public:
-  TurnEffects(bool durable, ActorRecord& record, WaitingCalls& calls, Inbox& inbox, Outbox& outbox)
-      : durable_(durable), record_(record), calls_(calls), inbox_(inbox), outbox_(outbox) {}
+  TurnEffects(bool durable, ActorRecord& record, WaitingCalls& calls, Inbox& inbox, Outbox& outbox, RunDriver& run)
+      : durable_(durable), record_(record), calls_(calls), inbox_(inbox), outbox_(outbox), run_(run) {}
 
   // Whether the turn must wait for a commit, or for deliveries that are under way.
   bool MustWait(const pb::TurnResult& turn, bool queued) const;
@@ -36,6 +37,8 @@ class TurnEffects {
  private:
   bool Sends(const pb::TurnResult& turn, bool queued) const;
   bool AddsData(const actor::v1::Call& call, const pb::TurnResult& turn, bool queued) const;
+  bool ApplyReplay(pb::TurnResult& turn, const ActorTime& now);
+  void OnQueuedFailure(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now);
   void ApplyEffects(pb::TurnResult& turn, const ActorTime& now);
   void ApplyEvents(pb::TurnResult& turn);
 
@@ -44,6 +47,7 @@ class TurnEffects {
   WaitingCalls& calls_;
   Inbox& inbox_;
   Outbox& outbox_;
+  RunDriver& run_;
   std::vector<actor::v1::Event> events_;
   uint64_t effects_batch_ = 0;  // the last batch with a turn's effects
   bool inbox_needs_space_ = false;

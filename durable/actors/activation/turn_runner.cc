@@ -75,13 +75,6 @@ void AddAskTurn(pb::TurnBatch& batch, WaitingCall& waiting, OwnerIdentity& owner
   }
 }
 
-// From a host, NOT_DELIVERED means only that the batch may be repeated. With HOST_UNAVAILABLE, it may have been
-// interrupted in a handler (InterruptedError).
-bool PrecedesHandlers(const absl::Status& host_error) {
-  const CallError details = ErrorOfCall(host_error);
-  return details.delivery() == CallError::NOT_DELIVERED && details.reason() != CallError::HOST_UNAVAILABLE;
-}
-
 // How close a host that has refused a turn came to running it, in ascending order. The error of the closest host
 // explains best why the turn cannot run.
 enum class Closeness : uint8_t {
@@ -220,9 +213,12 @@ void TurnRunner::DescribeState(pb::TurnBatch& wire) {
   // A host needs the state unless its instance has it already. So the state is sent when no instance has it, and also
   // when the batch is likely to go to another host. A host that misses it replies with `needs_load`, at the cost of a
   // round trip.
-  const bool may_move =
-      wire.last_host().worker() != 0 && (wire.has_place() || head.state().protobuf().size() <= kSmallStateBytes);
-  if (instance_.state == 0 || may_move || refusals_ != nullptr || wire.start_counted()) {
+  const size_t state_bytes = head.state().protobuf().size() + run_.MemoryUsage();
+  const bool may_move = wire.last_host().worker() != 0 && (wire.has_place() || state_bytes <= kSmallStateBytes);
+  const bool loads = instance_.state == 0 || may_move || refusals_ != nullptr || wire.start_counted();
+  if (run_.is_run()) {
+    run_.DescribeHistory(wire, loads);
+  } else if (loads) {
     pb::TurnBatch::Load& load = *wire.mutable_load();
     if (head.has_state()) *load.mutable_state() = head.state();
     load.set_snapshot(head.journal().snapshot());
@@ -239,6 +235,7 @@ bool TurnRunner::IsOutdated() const {
   // An ask that has arrived since would give the batch a higher priority, and so an earlier place.
   const pb::OwnerCall* const ask = calls_.DeepestAsk();
   if (ask != nullptr && kAskPriority + static_cast<uint32_t>(ask->callers_size()) > batch_.priority) return true;
+  if (inbox_.first_is_withdrawn()) return true;
   // A suspect whose crash has been forgiven since needs less isolation than the batch asks for.
   if (batch_.inbox_is_first()) return batch_.crashes > inbox_.crashes();
   return calls_.asks().front().abandoned();
@@ -287,8 +284,10 @@ void TurnRunner::SelectTurns(Batch& batch, pb::TurnBatch& wire, const ActorTime&
 }
 
 bool TurnRunner::SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::TurnBatch& wire, const ActorTime& now) {
-  // If the message ran before its row is committed, a failed commit could drop it after its handler had started.
-  if (!record_.commits().IsCommitted(item.batch)) return false;
+  // If the message ran before its row is committed, a failed commit could drop it after its handler had started. That
+  // does no harm to a run's replay, which has no outside effect.
+  if (!record_.commits().IsCommitted(item.batch) && !run_.is_run()) return false;
+  if (inbox_.IsWithdrawn(item.message.sequence())) return false;
   if (!item.message.error().empty()) {
     // Its sender has marked it as invalid. Only the first message can be given up, so it waits for the earlier turns.
     if (batch.turns.empty()) inbox_.GiveUpInvalid(now);
@@ -365,7 +364,11 @@ void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults>&& results, const Acto
   }
   if (!results.ok()) {
     // An ask may be reported as not delivered only if it is certain that its handler has never started.
-    if (!batch_.begun && PrecedesHandlers(results.status())) DiscountStartsAfter(0);
+    if (!batch_.begun && PrecedesHandlers(results.status())) {
+      DiscountStartsAfter(0);
+    } else {
+      inbox_.OnUnknownStarts();
+    }
     return OnHostFailed(results.status(), now);
   }
   results_ = *std::move(results);
@@ -433,8 +436,17 @@ void TurnRunner::OnNoHostLeft(const ActorTime& now) {
   if (batch_.purpose == Batch::Purpose::kStateCheck) return;  // The actor stays suspended, and no turn has failed.
   absl::Status error = refusals == nullptr ? absl::OkStatus() : ResultOfOutcome(refusals->closest.refusal()).status();
   if (error.ok()) return OnHostFailed(NoLiveHostError(record_.name()), now);  // No host has given a reason.
-  if (refusals->closest.undecodable() && !batch_.turns.empty()) return FailUndecodableTurn(error);
   const CallError::Reason reason = ErrorOfCall(error).reason();
+  const bool undecodable = refusals->closest.undecodable() && !batch_.turns.empty();
+  const bool is_step = batch_.inbox_is_first() && !inbox_.queue().empty() && inbox_.queue().front().step();
+  if (is_step && (undecodable || reason == CallError::UNKNOWN_MESSAGE)) {
+    const std::string step = QuotedExcerpt(inbox_.queue().front().call().message());
+    const std::string text = undecodable ? absl::StrCat("no worker can decode the argument of the step ", step,
+                                                        "; deploy one that can: ", CauseOf(error))
+                                         : absl::StrCat("no worker has the step ", step, "; deploy one that has it");
+    return OnNoHandler(Undelivered(CallError::UNKNOWN_MESSAGE, text), now);
+  }
+  if (undecodable) return FailUndecodableTurn(error);
   if (reason == CallError::UNKNOWN_MESSAGE) return OnNoHandler(std::move(error), now);
   if (reason == CallError::SUSPENDED) OnSuspended(error, now);
   OnHostFailed(error, now);
@@ -533,7 +545,28 @@ std::optional<CallResult> TurnRunner::Skip(uint64_t sequence, const ActorTime& n
   return result;
 }
 
+void TurnRunner::AdoptFirstAttempt(const pb::OwnerCall& delivery, const ActorTime& now) {
+  if (inbox_.queue().empty() || !inbox_.queue().front().step()) return;
+  const pb::QueuedMessage& request = inbox_.queue().front();
+  // The attempt has seen an actor without a state.
+  if (request.request() != delivery.number() || !idle() || record_.head().has_state() || run_.is_run()) return;
+  if (delivery.has_first_attempt()) {
+    pb::TurnResult result = delivery.first_attempt();
+    effects_.ApplyQueued(request.sequence(), result, now);
+    instance_.state = 0;
+  } else if (!delivery.first_attempt_crash().empty()) {
+    inbox_.OnHostFailed(CrashError(delivery.first_attempt_crash()), request.sequence());
+  }
+}
+
+void TurnRunner::CancelWithdrawn(const ActorTime& now) {
+  if (!inbox_.first_is_withdrawn() || has_batch() || record_.shortage().total) return;
+  inbox_.CancelWithdrawn(now);
+  backoff_.Reset();
+}
+
 void TurnRunner::Reset() {
+  backoff_.Reset();
   // The reply to an outstanding request must arrive before the next batch leaves, or it would be taken for the reply to
   // that batch.
   const bool awaits_reply = phase_ == Phase::kAtHost || phase_ == Phase::kCancelled;

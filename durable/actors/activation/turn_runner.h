@@ -48,8 +48,8 @@ pb::TurnBatch BatchOfDirectCall(WaitingCall& call, OwnerIdentity& owner, int64_t
 class TurnRunner {
  public:
   TurnRunner(bool durable, OwnerIdentity& owner, ActorRecord& record, WaitingCalls& calls, Inbox& inbox,
-             TurnEffects& effects)
-      : durable_(durable), owner_(owner), record_(record), calls_(calls), inbox_(inbox), effects_(effects) {}
+             TurnEffects& effects, RunDriver& run)
+      : durable_(durable), owner_(owner), record_(record), calls_(calls), inbox_(inbox), effects_(effects), run_(run) {}
 
   void SetHosts(HostsVersion hosts) { backoff_.SetHosts(hosts); }
   // The next turns, or the request for further results of the last ones. With `checks_state`, a suspended actor that
@@ -64,7 +64,11 @@ class TurnRunner {
   void ApplyResults(const ActorTime& now);
   // Carries out a SKIP. Gives nothing while it waits for a row.
   std::optional<CallResult> Skip(uint64_t sequence, const ActorTime& now);
-  // The actor is being deleted. The results of a batch in flight are ignored.
+  // A delivery has just brought the inbox's only message. Applies what has become of its sender's direct attempt.
+  void AdoptFirstAttempt(const pb::OwnerCall& delivery, const ActorTime& now);
+  // Answers a withdrawn request, unless a host may be running it.
+  void CancelWithdrawn(const ActorTime& now);
+  // The actor is being deleted, or has become a run. The results of a batch in flight are ignored.
   void Reset();
   void CheckInvariants() const;
 
@@ -147,6 +151,7 @@ class TurnRunner {
   WaitingCalls& calls_;
   Inbox& inbox_;
   TurnEffects& effects_;
+  RunDriver& run_;
   Phase phase_ = Phase::kIdle;
   // The current batch. In kForming it is the last one, which has run no turn and whose purpose the next takes up.
   Batch batch_;

@@ -11,6 +11,7 @@
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/activation/deletion.h"
 #include "durable/actors/activation/receipts.h"
+#include "durable/actors/activation/run_driver.h"
 #include "durable/actors/activation/turn_runner.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/reserved_types.h"
@@ -62,10 +63,15 @@ void WaitingCalls::Add(WaitingCall&& call) {
   asks_.push_back(std::move(call));
 }
 
-void WaitingCalls::Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, const ActorTime& now) {
+void WaitingCalls::Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, RunDriver& run, const ActorTime& now) {
   const auto carry_out = [&](const pb::OwnerCall& call) {
     if (call.kind() == pb::OwnerCall::SKIP) return turns.Skip(call.number(), now);
-    return call.kind() == pb::OwnerCall::DELETE ? deletion.Accept(call, now) : inbox.Accept(call, now);
+    if (call.kind() == pb::OwnerCall::DELETE) return deletion.Accept(call, now);
+    if (HasReceipt(call) && run.is_run()) return run.Accept(call);
+    const bool was_empty = inbox.empty();
+    std::optional<CallResult> result = inbox.Accept(call, now);
+    if (call.kind() == pb::OwnerCall::DELIVER && was_empty) turns.AdoptFirstAttempt(call, now);
+    return result;
   };
   // The rows of all new calls are read at once, so that each does not wait for a read of its own.
   const auto first_new = std::prev(arrivals_.end(), static_cast<ptrdiff_t>(std::exchange(unprepared_, 0)));
@@ -84,7 +90,7 @@ void WaitingCalls::Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, co
     if (next == arrivals_.end()) return;
     if (next->abandoned()) {
       Remove(arrivals_, next);
-    } else if (next->call.kind() == pb::OwnerCall::ASK) {
+    } else if (next->call.kind() == pb::OwnerCall::ASK && !run.is_run()) {
       next->after_inbox = inbox.queue().status().last();
       asks_.splice(asks_.end(), arrivals_, next);
     } else if (std::optional<CallResult> result = carry_out(next->call)) {

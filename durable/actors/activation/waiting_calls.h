@@ -19,6 +19,7 @@
 namespace troupe::durable {
 
 class Deletion;
+class RunDriver;
 class TurnRunner;
 
 struct WaitingCall {
@@ -51,8 +52,8 @@ class WaitingCalls {
 
   // Rejects the call if too many wait.
   void Add(WaitingCall&& call);
-  // Passes asks on to asks(), and carries out all other calls, while the open batch has space.
-  void Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, const ActorTime& now);
+  // Passes the asks that need a turn on to asks(), and carries out all other calls, while the open batch has space.
+  void Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, RunDriver& run, const ActorTime& now);
 
   // Those that need a turn, including those that have begun it.
   List& asks() { return asks_; }

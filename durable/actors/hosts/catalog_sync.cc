@@ -53,6 +53,7 @@ pb::TypeDeclaration DeclarationOf(const WorkerType& type) {
   *declaration.mutable_messages() = DescribePublicMethods(type);
   declaration.set_in_workers(true);
   declaration.set_inbox_capacity(type.inbox_capacity());
+  declaration.set_workflow_keep_ms(type.workflow_keep_ms());
   return declaration;
 }
 
@@ -110,9 +111,10 @@ Task<absl::Status> CatalogLoader::Load() {
   }
   catalog.SetStored(std::move(stored));
   versions_ = std::move(versions);
-  // A worker may have connected while its type was being forgotten.
+  // A worker may have connected while its type was being forgotten, or while another node stored an older declaration.
   for (const auto& [name, type] : hosts_.workers().Types()) {
-    if (type.durable() && !catalog.Contains(name)) catalog.Declare(name, DeclarationOf(type));
+    const bool lacks_mark = type.workflow_keep_ms() != 0 && catalog.WorkflowKeepOf(name) == 0;
+    if (type.durable() && (!catalog.Contains(name) || lacks_mark)) catalog.Declare(name, DeclarationOf(type));
   }
   co_return absl::OkStatus();
 }
@@ -185,6 +187,7 @@ Task<absl::Status> CatalogSaver::Save(TypeCatalog::Declarations unsaved, TypeCat
   for (const auto& [type, declaration] : unsaved) {
     const auto before = stored.find(type);
     if (before == stored.end() && ++rows > kMaxDurableTypes) continue;
+    if (before != stored.end() && !MayReplace(declaration, before->second)) continue;
     std::string value = declaration.SerializeAsString();
     if (before != stored.end() && before->second.SerializeAsString() == value) continue;
     writes.push_back(WriteDeclaration(router_, type, std::move(value), /*only_if_absent=*/false, kDefaultTimeout));

@@ -218,6 +218,8 @@ void HostDirectory::OnWorkerAttached(const std::string& type) {
   types_.erase(type);
 }
 
+uint32_t HostDirectory::ClusterVersion() const { return routes_.knows_shards() ? routes_.shared_map()->version : 0; }
+
 bool HostDirectory::HasLaterOwner(const pb::TurnBatch& batch) const {
   // Only a durable actor depends on its owner's commits.
   if (!batch.durable()) return false;

@@ -80,6 +80,8 @@ class HostDirectory {
   // Forgets the cached hosts of a type that has a new worker on some node, which also changes its version.
   void OnWorkerAttached(const std::string& type);
 
+  // 0 until this node has the cluster map.
+  uint32_t ClusterVersion() const;
   // Whether the batch's shard has split or elected another leader, so that its owner can no longer commit the results.
   bool HasLaterOwner(const pb::TurnBatch& batch) const;
   // The other live nodes that host the type and are not cut off.

@@ -42,6 +42,12 @@ uint32_t TypeCatalog::InboxCapacityOf(std::string_view type) const {
   return declaration == nullptr ? 0 : declaration->inbox_capacity();
 }
 
+uint64_t TypeCatalog::WorkflowKeepOf(std::string_view type) const {
+  MutexLock lock(mutex_);
+  const pb::TypeDeclaration* const declaration = Find(type);
+  return declaration == nullptr ? 0 : declaration->workflow_keep_ms();
+}
+
 std::optional<pb::TypeDeclaration> TypeCatalog::Get(std::string_view type) const {
   MutexLock lock(mutex_);
   const pb::TypeDeclaration* const declaration = Find(type);
@@ -70,6 +76,8 @@ void TypeCatalog::Declare(const std::string& type, pb::TypeDeclaration declarati
   while (declaration.ByteSizeLong() > kMaxDeclarationBytes) declaration.mutable_messages()->RemoveLast();
   {
     MutexLock lock(mutex_);
+    const pb::TypeDeclaration* const before = Find(type);
+    if (before != nullptr && !MayReplace(declaration, *before)) return;
     unsaved_[type] = std::move(declaration);
   }
   saver_.Tell(SaveCatalog{});

@@ -32,6 +32,12 @@ class CatalogSaver;
 
 inline constexpr size_t kMaxDurableTypes = 512;
 
+// A worker of release 0.7 declares a workflow as an ordinary type. That must not take the mark from a type that has
+// runs.
+inline bool MayReplace(const pb::TypeDeclaration& later, const pb::TypeDeclaration& earlier) {
+  return later.workflow_keep_ms() != 0 || earlier.workflow_keep_ms() == 0;
+}
+
 // Thread-safe after Start.
 class TypeCatalog {
  public:
@@ -44,6 +50,8 @@ class TypeCatalog {
   bool Contains(std::string_view type) const;
   bool RunsInWorkers(std::string_view type) const;
   uint32_t InboxCapacityOf(std::string_view type) const;
+  // 0 unless the type is marked as a workflow.
+  uint64_t WorkflowKeepOf(std::string_view type) const;
   std::optional<pb::TypeDeclaration> Get(std::string_view type) const;
   size_t size() const;
   Declarations All() const;

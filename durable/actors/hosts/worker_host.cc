@@ -14,6 +14,7 @@
 #include "durable/actors/hosts/turn_spans.h"
 #include "durable/actors/hosts/worker_registry.h"
 #include "durable/actors/json_messages.h"
+#include "durable/workflows/run_machine.h"
 #include "support/invariants.h"
 #include "support/text.h"
 
@@ -24,6 +25,8 @@ constexpr size_t kMaxStateErrorBytes = 500;
 constexpr size_t kMaxUnreadByWorker = 16 << 20;
 // With one more invocation or turn, a response or a batch's results stay below 4 MiB.
 constexpr size_t kFullWorkerMessageBytes = 1 << 20;
+// A suspended function takes its worker's memory, and not the node's. Counting it here limits how many a worker has.
+constexpr size_t kSuspendedFunctionBytes = 4 << 10;
 constexpr Duration kWorkerTickInterval = absl::Seconds(1);
 // A worker is reported as stalled after this time without a usable place.
 constexpr Duration kWorkerStallTime = absl::Seconds(30);
@@ -57,6 +60,7 @@ void WorkerHost::Handle(WorkerRequest message, Context& context) {
 
 void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
   if (const absl::Status valid = CheckDeclarations(open); !valid.ok()) return End(valid, context);
+  AddReplayMethods(open);
   self_ = context.self();
   client_ = open.client();
   connected_ms_ = absl::ToUnixMillis(context.system().executor().WallTime());
@@ -157,7 +161,9 @@ WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, 
     found = nullptr;
   }
   // The owner has left out the state, because it counted on an instance that is gone.
-  if (batch.durable() && !batch.has_load() && found == nullptr) return nullptr;
+  // A run's instance gets the history with its first turn, so one that has had no turn is no better.
+  const bool lacks_state = found == nullptr || (batch.has_new_outcomes() && !found->has_run);
+  if (batch.durable() && !batch.has_load() && lacks_state) return nullptr;
   // The scheduler has checked this too, but a run may have been abandoned since, even by the passivation above.
   if (env_.batches->abandoned_runs().Blocks(progress.worker(), batch)) return nullptr;
   if (found == nullptr) {
@@ -168,7 +174,7 @@ WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, 
   }
   found->state_number = batch.state_after();
   if (batch.has_load()) found->state = std::move(*batch.mutable_load()->mutable_state());
-  return &type.instances.Use(actor, found->state.protobuf().size(), now);
+  return &type.instances.Use(actor, found->bytes(), now);
 }
 
 void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context) {
@@ -184,6 +190,12 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
   invocation.set_schema_version(instance.state.version());
   invocation.set_version(batch.version());
   invocation.set_time_ms(batch.time_ms());
+  if (batch.has_new_outcomes()) {
+    invocation.mutable_history()->Swap(instance.has_run ? batch.mutable_new_outcomes()
+                                                        : batch.mutable_load()->mutable_history());
+    instance.history_bytes = std::max(instance.history_bytes, kSuspendedFunctionBytes);
+    instance.history_bytes += invocation.history().ByteSizeLong();
+  }
   std::map<int, TraceSpan> spans = AddTurns(type, progress, invocation);
   const int sent_turns = invocation.turns_size();
   if (Invariants::enabled()) CHECK_GT(sent_turns, 0) << "the first turn was checked before";
@@ -265,7 +277,7 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
     Passivate(type, actor, diverged ? PassivationReason::kFailed : PassivationReason::kRequested);
     return FlushSoon(context);
   }
-  type.instances.Use(actor, instance->state.protobuf().size(), now);
+  type.instances.Use(actor, instance->bytes(), now);
   Evict(type, context);
 }
 
@@ -300,7 +312,8 @@ bool WorkerHost::CollectTurn(Running& running, actor::v1::InvocationResult::Turn
   if (Invariants::enabled()) CHECK_LT(index, batch.turns_size()) << "only a turn that was sent is collected";
   // Another worker may be able to decode the argument. The turn can move there only if no later one has run here.
   const bool seeks_worker = reported.undecodable() && reported.code() != 0 && ends_invocation;
-  const bool passivates = reported.passivate() || reported.deletes_actor();
+  const bool passivates =
+      reported.passivate() || reported.deletes_actor() || std::ranges::any_of(reported.commands(), EndsFunction);
 
   absl::StatusOr<pb::TurnResult> checked =
       TurnResultOf(type.declared, batch, index, std::move(reported), *env_.services);
@@ -327,7 +340,8 @@ bool WorkerHost::CollectTurn(Running& running, actor::v1::InvocationResult::Turn
   if (!progress.Add(std::move(turn), now)) return false;
   ++type.stats.turns;
   if (failed && !throttled) ++type.stats.failed_turns;
-  if (!failed && passivates) running.passivates = true;
+  // A workflow's function cannot undo a turn, as an actor does by getting its state again.
+  if (failed ? batch.has_new_outcomes() : passivates) running.passivates = true;
   // The worker's later turns may have seen the state of one that was denied or rejected, and the next message of an
   // inbox must wait for this one. So they are discarded, but only for a durable actor, whose turns may run again.
   const bool discards_later_turns = failed && batch.durable();
@@ -349,6 +363,8 @@ absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Co
     *report.mutable_messages() = DescribePublicMethods(type.declared);
     return report;
   }
+  // The owner of a run checks its calls.
+  if (type.declared.workflow_keep_ms() != 0) return report;
   // The call is checked as the turn that it would become.
   pb::TurnBatch::Turn turn;
   *turn.mutable_call() = query.check();

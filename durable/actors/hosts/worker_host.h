@@ -80,6 +80,9 @@ class WorkerHost : public Actor<WorkerHost> {
     uint64_t invocation = 0;       // its key in `running_`, or 0 while it is idle
     bool has_run = false;          // set by the first turn that is passed on to the owner
     actor::v1::StoredState state;  // as loaded, or after the last collected turn that has changed it
+    size_t history_bytes = 0;      // for a run: what its suspended function is taken to hold
+
+    size_t bytes() const { return state.protobuf().size() + history_bytes; }
   };
   struct Type {
     Type(WorkerType declaration, const WorkerEnv& env);

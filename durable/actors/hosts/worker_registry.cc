@@ -8,6 +8,7 @@
 #include "durable/actors/hosts/catalog_sync.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/hosts/worker_host.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
@@ -77,6 +78,12 @@ absl::Status WorkerRegistry::Admit(const WorkerType& type) const {
   if (hosts_.IsDurable(type.name()).value_or(type.durable()) != type.durable()) {
     return taken(type.durable() ? " is already in use without durable state"
                                 : " is already in use with durable state, until `troupe actor forget` removes it");
+  }
+  if (const uint32_t version = hosts_.ClusterVersion(); type.workflow_keep_ms() != 0 && version < kWorkflowVersion) {
+    if (version < kOldestServingVersion) return absl::UnavailableError("this node has not joined its cluster yet");
+    return absl::FailedPreconditionError(absl::StrCat("the workflow ", type.name(), " needs cluster version ",
+                                                      kWorkflowVersion,
+                                                      ": upgrade all nodes, and run `troupe upgrade finalize`"));
   }
   if (known_types_.size() < kMaxWorkerTypes || known_types_.contains(type.name())) return absl::OkStatus();
   return absl::OutOfRangeError(absl::StrCat("workers have declared ", kMaxWorkerTypes,

@@ -14,9 +14,13 @@
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/hosts/actor_instance.h"
+#include "durable/actors/hosts/worker_commands.h"
 #include "durable/actors/json_messages.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/retry_policy.h"
+#include "durable/workflows/run_machine.h"
+#include "durable/workflows/run_messages.h"
+#include "durable/workflows/run_names.h"
 
 namespace troupe::durable {
 namespace {
@@ -27,6 +31,7 @@ using WorkerMethod = actor::v1::HostRequest::Method;
 constexpr int kMaxTypesOfWorker = 64;
 constexpr int kMaxMethodsOfType = 256;
 constexpr size_t kMaxWorkerNameBytes = 128;
+constexpr uint64_t kLongestKeepMs = uint64_t{1000} * 366 * 24 * 60 * 60 * 1000;
 // For a TurnContext that only checks and records effects, and so reads nothing from a turn of the batch.
 constexpr int kWithoutTurn = -1;
 
@@ -44,6 +49,12 @@ bool HasValidMethods(const WorkerType& type) {
 absl::Status CheckDeclaration(const WorkerType& type) {
   if (absl::Status valid = ActorRegistry::CheckName(type.name()); !valid.ok()) return valid;
   if (absl::Status valid = CheckVirtualOptions(type.name(), OptionsOf(type), type.durable()); !valid.ok()) return valid;
+  if (type.workflow_keep_ms() != 0) {
+    if (type.durable() && type.methods().empty() && type.workflow_keep_ms() <= kLongestKeepMs) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        absl::StrCat("the workflow ", type.name(),
+                     " must be durable, declare no methods, and keep its runs for at most 1,000 years"));
+  }
   if (HasValidMethods(type)) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat("the actor type ", type.name(), " needs 1 to ", kMaxMethodsOfType,
                                                  " methods, with different names of 1 to ", kMaxMethodNameBytes,
@@ -57,6 +68,22 @@ absl::Status UnknownMethodError(const WorkerType& type, const std::string& actor
                                               : absl::StrCat(": it accepts ", accepted);
   return Undelivered(CallError::UNKNOWN_MESSAGE,
                      absl::StrCat(actor, " has no message ", QuotedExcerpt(method), detail));
+}
+
+// A workflow's worker only replays runs, and no other worker may.
+absl::Status CheckKindOfActor(const WorkerType& type, const pb::TurnBatch& batch) {
+  const bool is_workflow = type.workflow_keep_ms() != 0;
+  if (is_workflow == batch.has_new_outcomes()) return absl::OkStatus();
+  if (!is_workflow) {
+    return Undelivered(CallError::UNKNOWN_MESSAGE, absl::StrCat(batch.actor(), " is a workflow's run, but no worker ",
+                                                                "declares a workflow of that name; upgrade their SDK"));
+  }
+  if (batch.load().has_state()) {
+    const absl::Status converted = RunOfState(batch.actor(), batch.load().state(), RunDetail::kWhole).status();
+    if (!converted.ok()) return SuspendedError(batch.actor(), converted.message());
+  }
+  // ShardOwner::OnTurns knows this reason.
+  return Undelivered(CallError::UPGRADE_NEEDED, "the owner of " + batch.actor() + " has yet to make a run of it");
 }
 
 // A handler may pass on the error of a call that it has made. What that error says about delivery would contradict the
@@ -208,6 +235,8 @@ void SetHandlerFailure(const InvocationResult::Turn& turn, const std::string& me
   *result.mutable_outcome() = OutcomeOf(HandlerError(turn, message_id));
   result.set_undecodable(turn.undecodable());
   result.set_invalid_result(turn.invalid_result());
+  result.set_error_type(turn.error_type());
+  ShortenText(*result.mutable_error_type(), kMaxErrorTypeBytes);
   if (turn.no_retry()) {
     // A result's own retry policy replaces that of the type.
     result.mutable_retry()->set_max_attempts(1);
@@ -257,6 +286,12 @@ absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open) {
       absl::StrCat("a worker's first request must declare 1 to ", kMaxTypesOfWorker, " actor types"));
 }
 
+void AddReplayMethods(actor::v1::HostRequest::Open& open) {
+  for (WorkerType& type : *open.mutable_types()) {
+    if (type.workflow_keep_ms() != 0) type.add_methods()->set_name(kReplayMessage);
+  }
+}
+
 VirtualOptions OptionsOf(const WorkerType& type) {
   VirtualOptions options{.retry = RetryPolicyFromProto(type.retry()), .inbox_capacity = type.inbox_capacity()};
   if (type.idle_timeout_ms() != 0) options.idle_timeout = absl::Milliseconds(type.idle_timeout_ms());
@@ -271,12 +306,18 @@ std::shared_ptr<const TurnRules> TurnRulesOf(const WorkerType& type) {
 
 google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type) {
   google::protobuf::RepeatedPtrField<actor::v1::MessageType> messages;
-  for (const WorkerMethod& method : type.methods()) {
-    if (method.internal()) continue;
+  const auto add = [&](const std::string& name, const char* json_template, bool read_only) {
     actor::v1::MessageType& message = *messages.Add();
-    message.set_name(method.name());
-    message.set_json_template("null");
-    message.set_read_only(method.read_only());
+    message.set_name(name);
+    message.set_json_template(json_template);
+    message.set_read_only(read_only);
+  };
+  if (type.workflow_keep_ms() != 0) {
+    for (const RunMethod& method : kRunMethods) add(method.name, method.json_template, /*read_only=*/false);
+    return messages;
+  }
+  for (const WorkerMethod& method : type.methods()) {
+    if (!method.internal()) add(method.name(), "null", method.read_only());
   }
   return messages;
 }
@@ -292,6 +333,7 @@ absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch) {
   if (has_events || (batch.load().has_state() && (state.type() != kJsonStateType || !IsUtf8(state.protobuf())))) {
     return SuspendedError(actor, "its state is not JSON");
   }
+  if (absl::Status same = CheckKindOfActor(type, batch); !same.ok()) return same;
   if (const uint32_t version = std::max(batch.schema_version(), state.version()); version > SchemaVersionOf(type)) {
     return SuspendedError(
         actor, absl::StrCat("its schema version is ", version, ", and the worker's is ", SchemaVersionOf(type)));
@@ -346,6 +388,11 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
     return result;
   }
 
+  if (type.workflow_keep_ms() != 0) {
+    result.mutable_outcome()->mutable_reply();
+    if (absl::Status valid = AddRunCommands(turn, result, services); !valid.ok()) return valid;
+    return result;
+  }
   if (turn.reply_json().size() > kMaxCallPayloadBytes) {
     SetOversizeReplyFailure(turn.reply_json().size(), result);
     return result;

@@ -11,14 +11,12 @@
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/hosts/batch_progress.h"
 #include "durable/actors/hosts/worker_table.h"
+#include "durable/actors/json_messages.h"
 #include "durable/actors/turn_services.h"
 #include "durable/actors/wire_messages.h"
 #include "troupe/actor/v1/host.pb.h"
 
 namespace troupe::durable {
-
-// The stored state of a worker's actor has this type, in place of a protobuf name.
-inline constexpr char kJsonStateType[] = "json";
 
 // The most invocations that one worker runs at once.
 inline constexpr size_t kMaxInvocations = 16384;
@@ -28,6 +26,8 @@ actor::v1::HostResponse OpenedResponse();
 
 // INVALID_ARGUMENT says what is wrong.
 absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open);
+// Gives each workflow the method `replay`, by which the scheduler knows that the worker can replay its runs.
+void AddReplayMethods(actor::v1::HostRequest::Open& open);
 VirtualOptions OptionsOf(const WorkerType& type);
 std::shared_ptr<const TurnRules> TurnRulesOf(const WorkerType& type);
 google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type);

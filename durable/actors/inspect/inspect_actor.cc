@@ -21,7 +21,7 @@ namespace api = actor::v1;
 void DescribeHead(const pb::ActorHead& head, api::DescribeActorResponse& response) {
   response.set_written_ms(head.written().wall_ms());
   if (head.has_state()) *response.mutable_state() = StoredPayloadOf(head.state());
-  response.set_is_run(RunFromJson(response.actor(), response.state().json(), RunDetail::kWhole).ok());
+  response.set_is_run(head.has_run() || RunOfState(response.actor(), head.state(), RunDetail::kWhole).ok());
   for (const pb::ActorReminder& reminder : head.reminders()) {
     api::ReminderInfo& info = *response.add_reminders();
     info.set_name(reminder.name());

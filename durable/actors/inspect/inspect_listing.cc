@@ -1,4 +1,4 @@
-// Lists the stored actors, and the runs of a workflow.
+// Lists the stored actors.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -21,7 +21,6 @@
 #include "durable/actors/owner/call_checks.h"
 #include "durable/actors/owner/cluster_counts.h"
 #include "durable/actors/reserved_types.h"
-#include "durable/workflows/json_run.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe::durable {
@@ -47,19 +46,13 @@ struct SummaryPage {
   std::string last_tag;  // empty on the last page
 };
 
-std::string TagOfActorRow(const std::string& key) { return key.substr(1, key.find('}')); }
-
 // Sorts after all rows of one kind that the actor with this hash tag has.
 std::string KeyAfterRows(const std::string& kind, const std::string& tag) { return kind.front() + tag + '~'; }
 
-// The rows of one kind in key order, for the actors after the hash tag `last`.
-PageRequest SortedRows(const api::ListVirtualActorsRequest& request, const std::string& kind, const std::string& last) {
-  std::string start = ActorKeys(request.type() + ":" + request.id_prefix()).tag().substr(1);
-  start.pop_back();
-  return {.prefix = kind + start,
-          .after = last.empty() ? std::nullopt : std::optional(KeyAfterRows(kind, last)),
-          .max_entries = std::min(EntriesOf(request.page_size()), kMaxSummaries),
-          .kind = SystemKind::kActor};
+PageRequest RowsOfListing(const api::ListVirtualActorsRequest& request, const std::string& kind,
+                          const std::string& last) {
+  return SortedRows(request.type() + ":" + request.id_prefix(), kind, last,
+                    std::min(EntriesOf(request.page_size()), kMaxSummaries));
 }
 
 bool SkipOtherRowsOfActor(ShardId, KeyRecord& row) {
@@ -97,7 +90,7 @@ api::ListVirtualActorsResponse::Summary Summarize(const Inspection& inspection, 
 }
 
 Task<SummaryPage> SummarizeAll(Inspection inspection, api::ListVirtualActorsRequest request, std::string last) {
-  Future<Page> pending = inspection.router.List(SortedRows(request, HeadPrefix(""), last), inspection.TimeLeft());
+  Future<Page> pending = inspection.router.List(RowsOfListing(request, HeadPrefix(""), last), inspection.TimeLeft());
   const absl::StatusOr<Page> heads = co_await std::move(pending);
   if (!heads.ok()) co_return heads.status();
   SummaryPage page;
@@ -140,7 +133,7 @@ Task<SummaryPage> SummarizeCounted(Inspection inspection, api::ListVirtualActors
   std::vector<Future<Page>> listings;
   size_t limit = 0;
   for (const char* kind : kCountedRows) {
-    PageRequest rows = SortedRows(request, kind, last);
+    PageRequest rows = RowsOfListing(request, kind, last);
     limit = rows.max_entries++;  // one more shows whether this page is the last
     rows.keys_only = true;
     rows.filter = &SkipOtherRowsOfActor;
@@ -179,11 +172,6 @@ Task<SummaryPage> SummarizeCandidates(Inspection inspection, api::ListVirtualAct
   co_return co_await SummarizeAll(inspection, request, last);
 }
 
-// The token of a sorted listing is the hash tag of the last actor that was visited.
-bool IsSortedToken(const std::string& token, const std::string& type) {
-  return token.empty() || (token.starts_with("{" + type + ":") && token.size() < kMaxKeyBytes / 2);
-}
-
 Task<api::ListVirtualActorsResponse> ListSorted(Inspection inspection, api::ListVirtualActorsRequest request,
                                                 std::string token) {
   if (absl::Status valid = inspection.CheckType(request.type()); !valid.ok()) co_return valid;
@@ -207,30 +195,22 @@ Task<api::ListVirtualActorsResponse> ListSorted(Inspection inspection, api::List
   co_return response;
 }
 
-// Fails only if the actor is no run, which shows that its type is no workflow.
-absl::Status AddListedRun(const api::ListRunsRequest& request, const PageEntry& row, api::ListRunsResponse& response) {
-  pb::ActorHead head;
-  if (!head.ParseFromString(row.record.value)) {
-    response.add_unreadable(std::string(UnparsableRow(row.key).message()));
-    return absl::OkStatus();
-  }
-  // The run has been deleted, or its first message is still queued.
-  if (!head.has_state()) return absl::OkStatus();
-  absl::StatusOr<ConvertedRun> converted =
-      RunFromJson(ActorOfKey(row.key).value_or(""), StoredPayloadOf(head.state()).json(), RunDetail::kSummary);
-  if (absl::IsFailedPrecondition(converted.status())) {
-    return absl::FailedPreconditionError(
-        absl::StrCat(converted.status().message(), "; use troupe actor list for this type"));
-  }
-  if (!converted.ok()) {
-    response.add_unreadable(std::string(converted.status().message()));
-  } else if (request.statuses().empty() || std::ranges::count(request.statuses(), converted->run.status()) > 0) {
-    *response.add_runs() = std::move(converted->run);
-  }
-  return absl::OkStatus();
+}  // namespace
+
+std::string TagOfActorRow(const std::string& key) { return key.substr(1, key.find('}')); }
+
+bool IsSortedToken(const std::string& token, const std::string& type) {
+  return token.empty() || (token.starts_with("{" + type + ":") && token.size() < kMaxKeyBytes / 2);
 }
 
-}  // namespace
+PageRequest SortedRows(const std::string& name_prefix, const std::string& kind, const std::string& last, size_t limit) {
+  std::string start = ActorKeys(name_prefix).tag().substr(1);
+  start.pop_back();
+  return {.prefix = kind + start,
+          .after = last.empty() ? std::nullopt : std::optional(KeyAfterRows(kind, last)),
+          .max_entries = limit,
+          .kind = SystemKind::kActor};
+}
 
 Task<api::ListVirtualActorsResponse> Inspect(Inspection inspection, api::ListVirtualActorsRequest request) {
   if (!request.type().empty() && !ActorRegistry::CheckName(request.type()).ok()) {
@@ -253,34 +233,6 @@ Task<api::ListVirtualActorsResponse> Inspect(Inspection inspection, api::ListVir
     if (!IsReservedActorType(TypeOfActor(name))) response.add_actors(std::move(name));
   }
   response.set_next_page_token(absl::WebSafeBase64Escape(SkipReservedType(page->next_token)));
-  co_return response;
-}
-
-Task<api::ListRunsResponse> Inspect(Inspection inspection, api::ListRunsRequest request) {
-  if (absl::Status valid = inspection.CheckType(request.type()); !valid.ok()) co_return valid;
-  std::string token;
-  if (!absl::WebSafeBase64Unescape(request.page_token(), &token) || !IsSortedToken(token, request.type())) {
-    co_return InvalidPageTokenError();
-  }
-  for (const int status : request.statuses()) {
-    if (status != api::Run::STATUS_UNSPECIFIED && api::Run::Status_IsValid(status)) continue;
-    co_return absl::InvalidArgumentError(absl::StrCat("statuses has ", status, ", which is not the status of a run"));
-  }
-  api::ListVirtualActorsRequest actors;
-  actors.set_type(request.type());
-  actors.set_page_size(request.page_size());
-  Future<Page> pending = inspection.router.List(SortedRows(actors, HeadPrefix(""), token), inspection.TimeLeft());
-  absl::StatusOr<Page> heads = co_await std::move(pending);
-  if (!heads.ok()) co_return heads.status();
-  api::ListRunsResponse response;
-  if (heads->next_after.has_value()) {
-    response.set_next_page_token(absl::WebSafeBase64Escape(TagOfActorRow(*heads->next_after)));
-  }
-  for (const PageEntry& row : heads->entries) {
-    if (absl::Status added = AddListedRun(request, row, response); !added.ok()) co_return added;
-  }
-  std::sort(response.mutable_runs()->pointer_begin(), response.mutable_runs()->pointer_end(),
-            [](const api::Run* first, const api::Run* second) { return first->actor() < second->actor(); });
   co_return response;
 }
 

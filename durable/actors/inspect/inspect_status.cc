@@ -44,7 +44,8 @@ absl::Status StatusFailure(const absl::Status& error) {
   return {absl::IsUnknown(error) ? absl::StatusCode::kUnavailable : error.code(), CauseOf(error)};
 }
 
-StatusReading StatusOfHead(const std::string& name, const StoredHead& stored, const pb::ActorActivity& activity) {
+StatusReading StatusOfHead(const std::string& name, StoredHead&& stored, const pb::ActorActivity& activity,
+                           bool keeps_head) {
   const pb::ActorHead& head = stored.head;
   StatusReading reading{.has_stored_work = HasStoredWork(head, activity.wall_ms())};
   api::ActorStatus& status = reading.status;
@@ -52,7 +53,7 @@ StatusReading StatusOfHead(const std::string& name, const StoredHead& stored, co
   status.set_exists(HoldsData(head));
   status.set_version(stored.version);
   status.set_idle(!reading.has_stored_work && !activity.has_calls());
-  if (head.has_state()) *status.mutable_state() = StoredPayloadOf(head.state());
+  if (head.has_state() && !keeps_head) *status.mutable_state() = StoredPayloadOf(head.state());
   status.set_queued(head.inbox().size() + CountOverdueReminders(head, activity.wall_ms()));
   if (status.queued() > 0) status.set_attempt(head.inbox().failures() + 1);
   status.set_dead_letter_count(head.deleting() ? 0 : head.dead_letters());
@@ -60,6 +61,7 @@ StatusReading StatusOfHead(const std::string& name, const StoredHead& stored, co
     if (status.last_error().empty()) status.set_last_error(*error);
   }
   reading.obstacle = head.has_suspension() ? head.suspension().error() : status.last_error();
+  if (keeps_head) reading.head = std::move(stored.head);
   return reading;
 }
 
@@ -100,15 +102,16 @@ Reply<void> HoldBriefly(const Inspection& inspection, ReadReservation charge) {
   return std::move(end);
 }
 
-Task<StatusReading> ReadStoredStatus(Inspection inspection, std::string name, pb::ActorActivity activity) {
+Task<StatusReading> ReadStoredStatus(Inspection inspection, std::string name, pb::ActorActivity activity,
+                                     bool keeps_head = false) {
   absl::StatusOr<ReadReservation> charge = co_await inspection.runtime.status_budget().reads.Reserve(
       StatusBudget::kBytesOfRead, inspection.router.executor(), inspection.deadline);
   if (!charge.ok()) co_return charge.status();
   const Reply<void> held = HoldBriefly(inspection, *std::move(charge));
   for (int reads = 1;; ++reads) {
-    const absl::StatusOr<StoredHead> stored = co_await ReadHeadOfKnownType(inspection, name);
+    absl::StatusOr<StoredHead> stored = co_await ReadHeadOfKnownType(inspection, name);
     if (!stored.ok()) co_return stored.status();
-    StatusReading reading = StatusOfHead(name, *stored, activity);
+    StatusReading reading = StatusOfHead(name, *std::move(stored), activity, keeps_head);
     if (reading.status.dead_letter_count() == 0) co_return reading;
     const absl::Status added = co_await AddOldestLetters(inspection, reading.status);
     if (!added.ok()) co_return added;
@@ -154,6 +157,13 @@ Task<StatusReading> ReadActorStatus(Inspection inspection, std::string name) {
   co_return *std::move(reading);
 }
 
+// A run's owner has no work in progress that a reader needs, so this saves the round trip to it.
+Task<StatusReading> ReadRunStatus(Inspection inspection, std::string name) {
+  pb::ActorActivity activity;
+  activity.set_wall_ms(inspection.WallMillis());
+  return ReadStoredStatus(std::move(inspection), std::move(name), std::move(activity), /*keeps_head=*/true);
+}
+
 // Only the actors of C++ types store protobuf. Their hosts may be blocked, so this node converts what it can.
 Task<> AddJsonToStatus(Inspection inspection, api::ActorStatus& status) {
   std::vector<api::StoredPayload*> payloads;
@@ -182,14 +192,17 @@ Task<StatusReading> AwaitStatus(Inspection inspection, std::string name, const S
                                             " is not durable, so it has no status; ask it instead");
   }
   const Instant wait_end = inspection.Now() + wait.time;
-  const pb::OwnerCall::Kind kind = wait.for_commits ? pb::OwnerCall::AWAIT_COMMIT : pb::OwnerCall::AWAIT_IDLE;
+  const auto read = wait.until == pb::OwnerCall::AWAIT_END ? &ReadRunStatus : &ReadActorStatus;
   while (true) {
+    pb::OwnerCall::Kind kind = wait.until;
     uint64_t seen_version = 0;
     {
-      absl::StatusOr<StatusReading> reading = co_await ReadActorStatus(inspection, name);
+      absl::StatusOr<StatusReading> reading = co_await read(inspection, name);
       if (!reading.ok()) co_return reading.status();
-      if (inspection.Now() >= wait_end || wait.is_over(reading->status)) co_return *std::move(reading);
-      if (wait.for_commits || reading->has_stored_work) seen_version = reading->status.version();
+      if (inspection.Now() >= wait_end || wait.is_over(*reading)) co_return *std::move(reading);
+      if (kind != pb::OwnerCall::AWAIT_IDLE || reading->has_stored_work) seen_version = reading->status.version();
+      // Only the state shows the end of a run that a worker of release 0.7 keeps.
+      if (kind == pb::OwnerCall::AWAIT_END && !reading->head.has_run()) kind = pb::OwnerCall::AWAIT_COMMIT;
     }
     inspection.memory->reservation = nullptr;
     const CallResult woken = co_await AskOwnerAbout(inspection, name, kind, wait_end, seen_version);
@@ -199,11 +212,13 @@ Task<StatusReading> AwaitStatus(Inspection inspection, std::string name, const S
 }
 
 Task<api::ActorStatus> Inspect(Inspection inspection, api::GetActorStatusRequest request) {
-  const auto is_over = [&request](const api::ActorStatus& status) {
+  const auto is_over = [&request](const StatusReading& reading) {
+    const api::ActorStatus& status = reading.status;
     return request.has_after_version() ? status.version() != request.after_version() : status.idle();
   };
-  const StatusWait wait{
-      .time = absl::Milliseconds(request.wait_ms()), .for_commits = request.has_after_version(), .is_over = is_over};
+  const StatusWait wait{.time = absl::Milliseconds(request.wait_ms()),
+                        .until = request.has_after_version() ? pb::OwnerCall::AWAIT_COMMIT : pb::OwnerCall::AWAIT_IDLE,
+                        .is_over = is_over};
   absl::StatusOr<StatusReading> reading = co_await AwaitStatus(inspection, request.actor(), wait);
   if (!reading.ok()) co_return reading.status();
   co_await AddJsonToStatus(inspection, reading->status);

@@ -46,6 +46,12 @@ struct Inspection {
 size_t EntriesOf(uint32_t page_size);
 absl::Status InvalidPageTokenError();
 
+// The token of a sorted listing is the hash tag of the last actor that was visited.
+std::string TagOfActorRow(const std::string& key);
+bool IsSortedToken(const std::string& token, const std::string& type);
+// The rows of one kind in key order, for the actors whose names have this prefix, after the hash tag `last`.
+PageRequest SortedRows(const std::string& name_prefix, const std::string& kind, const std::string& last, size_t limit);
+
 template <typename Row>
 void TrimToPageBytes(std::vector<Row>& rows) {
   size_t kept = 0;
@@ -87,13 +93,15 @@ struct StatusReading {
   bool has_stored_work = false;
   // Why the actor is suspended, or why its inbox or outbox is held up; empty if none is.
   std::string obstacle = {};
+  // Only in a wait for the end of a run, whose `status` has no state instead.
+  pb::ActorHead head = {};
 };
 
 struct StatusWait {
   Duration time;
-  // Whether to read the status again after each commit, or else when the actor is idle.
-  bool for_commits;
-  std::function<bool(const actor::v1::ActorStatus&)> is_over;
+  // When to read the status again: AWAIT_IDLE, AWAIT_COMMIT or AWAIT_END.
+  pb::OwnerCall::Kind until;
+  std::function<bool(const StatusReading&)> is_over;
 };
 
 // Returns the first status of a durable actor that ends the wait, or the status at the end of its time.
@@ -104,7 +112,6 @@ Task<actor::v1::ListTypesResponse> Inspect(Inspection inspection, actor::v1::Lis
 Task<actor::v1::ForgetTypeResponse> Inspect(Inspection inspection, actor::v1::ForgetTypeRequest request);
 // inspect_listing.cc
 Task<actor::v1::ListVirtualActorsResponse> Inspect(Inspection inspection, actor::v1::ListVirtualActorsRequest request);
-Task<actor::v1::ListRunsResponse> Inspect(Inspection inspection, actor::v1::ListRunsRequest request);
 // inspect_actor.cc
 Task<actor::v1::DescribeActorResponse> Inspect(Inspection inspection, actor::v1::DescribeActorRequest request);
 Task<actor::v1::ReadEventsResponse> Inspect(Inspection inspection, actor::v1::ReadEventsRequest request);
@@ -113,6 +120,7 @@ Task<actor::v1::DeleteActorResponse> Inspect(Inspection inspection, actor::v1::D
 Task<actor::v1::ActorStatus> Inspect(Inspection inspection, actor::v1::GetActorStatusRequest request);
 // inspect_runs.cc
 Task<actor::v1::GetRunResponse> Inspect(Inspection inspection, actor::v1::GetRunRequest request);
+Task<actor::v1::ListRunsResponse> Inspect(Inspection inspection, actor::v1::ListRunsRequest request);
 // inspect_dead_letters.cc
 Task<actor::v1::ListDeadLettersResponse> Inspect(Inspection inspection, actor::v1::ListDeadLettersRequest request);
 Task<actor::v1::ReplayDeadLettersResponse> Inspect(Inspection inspection, actor::v1::ReplayDeadLettersRequest request);

@@ -35,8 +35,8 @@ ActivationTable::Found ActivationTable::Use(const std::string& name, bool durabl
   LoadedActor loaded;
   if (!loaded.head.ParseFromString(cached->head)) return {.actor = actor, .needs_load = true};
   loaded.version = cached->version;
-  actor->activation.Load(std::move(loaded));
-  return {.actor = actor};
+  const bool is_loaded = actor->activation.Load(std::move(loaded)).ok();
+  return {.actor = actor, .needs_load = !is_loaded};
 }
 
 void ActivationTable::Retire(const std::shared_ptr<OwnedActor>& actor, Instant now) {

@@ -29,6 +29,7 @@ struct OwnedActor {
   bool woken = false;           // it has consumed its entry in the due window
   bool commit_refused = false;  // its last commit has certainly had no effect
   bool aborted = false;
+  bool held = false;                     // it is in its owner's list of held commits
   bool retired = false;                  // it is cached or gone, and the actor may have a newer activation
   InboxStage stage = InboxStage::kNone;  // as its Backlog counts it
   HostDirectory::Target target;          // where its last batch went

@@ -63,7 +63,8 @@ void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Con
   if (!*leads_) return reply(NotOwnerError());
   table_.AdoptDirect(call.call().actor());
   if (call.kind() == pb::OwnerCall::ACTIVITY) return reply(ReportActivity(call.call().actor(), context));
-  if (call.kind() == pb::OwnerCall::AWAIT_IDLE || call.kind() == pb::OwnerCall::AWAIT_COMMIT) {
+  if (call.kind() == pb::OwnerCall::AWAIT_IDLE || call.kind() == pb::OwnerCall::AWAIT_COMMIT ||
+      call.kind() == pb::OwnerCall::AWAIT_END) {
     return AwaitStatusChange(call, std::move(reply), context);
   }
   const bool cancels = call.kind() == pb::OwnerCall::DELETE && table_.busy().contains(call.call().actor());
@@ -117,6 +118,9 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   ActorConditions conditions{shortage_, hosts, backlogged, !*leads_};
   conditions.number_floor = env_.router.routes().number_floor();
   conditions.short_of_memory = durable && backlog->short_of_memory();
+  if (durable && env_.hosts.FindLocal(type) == nullptr) {
+    conditions.workflow_keep_ms = env_.hosts.catalog().WorkflowKeepOf(type);
+  }
   // One subject with a full inbox must not make a topic refuse appends. A feed pauses by its type's backlog instead.
   if (!congestion_.empty() && !IsReservedActorType(type)) {
     conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());
@@ -137,6 +141,8 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   const ShardCensus::Waiting waiting = ShardCensus::Waiting::Of(head, now.wall_ms, settings.queue_limit);
   if (waiting.any() || has_waiting_actors_) has_waiting_actors_ = census_->SetWaiting(actor->name(), waiting);
   if (output.turns.has_value()) RunTurns(actor, *std::move(output.turns), context);
+  for (pb::TurnBatch& attempt : output.attempts) RunAttempt(actor, std::move(attempt), {}, {}, context);
+  if (output.holds_commit) HoldCommit(actor, context);
   StartStorageIo(actor, output, context);
   for (pb::OwnerCall& delivery : output.deliveries) Deliver(actor, std::move(delivery), context);
   for (actor::v1::Call& tell : output.tells) {

@@ -21,6 +21,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "actor/actor.h"
 #include "cluster/tracing/tracer.h"
@@ -104,6 +105,11 @@ class ShardOwner : public Actor<ShardOwner> {
   Future<pb::TurnResults> SendBatch(pb::TurnBatch&& batch, Instant deadline, HostDirectory::Target& target,
                                     Context& context);
   void OnTurns(OwnedActor& actor, absl::StatusOr<pb::TurnResults>&& results, Context& context);
+  // Has a host run the first attempt of one of the run's steps. `results` are those that it has reported so far.
+  void RunAttempt(const ActorPtr& run, pb::TurnBatch&& batch, HostDirectory::Target target, pb::TurnResults results,
+                  Context& context);
+  void HoldCommit(const ActorPtr& run, Context& context);
+  void EndHolds(Context& context);
   void SearchCycles(Context& context);
 
   // shard_owner_wakes.cc
@@ -158,6 +164,8 @@ class ShardOwner : public Actor<ShardOwner> {
   std::map<std::string, HostsVersion> awaited_hosts_;
   // The actors that may have nested asks which need further ticks.
   std::set<std::string> newly_asked_;
+  // The runs that have held a commit since the last EndHolds.
+  std::vector<std::weak_ptr<OwnedActor>> held_;
   // The shard's clock at the latest load.
   uint64_t shard_clock_ = 0;
   Instant shard_clock_read_;

@@ -34,9 +34,8 @@ actor::v1::Reply ShardOwner::ReportActivity(const std::string& name, Context& co
 // whether it has committed since the caller read its head.
 void ShardOwner::AwaitStatusChange(const pb::OwnerCall& call, Reply<actor::v1::Reply> reply, Context& context) {
   const std::string& name = call.call().actor();
-  const bool awaits_commit = call.kind() == pb::OwnerCall::AWAIT_COMMIT;
-  const bool is_first =
-      waiters_.Add(name, awaits_commit ? std::optional(call.number()) : std::nullopt, std::move(reply));
+  const bool awaits_commit = call.kind() != pb::OwnerCall::AWAIT_IDLE;
+  const bool is_first = waiters_.Add(name, call.kind(), call.number(), std::move(reply));
   if (!sweeps_waiters_) SweepWaiters(context);
   if (!is_first) return;
   if (const auto busy = table_.busy().find(name); busy != table_.busy().end()) {

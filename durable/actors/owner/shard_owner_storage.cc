@@ -38,7 +38,8 @@ void ShardOwner::Load(const ActorPtr& actor, size_t max_bytes, Reply<void> loade
           if (!stored.ok()) return stored.status();
           shard_clock_ = stored->shard_clock;
           shard_clock_read_ = context.Now();
-          activation.Load(*std::move(stored), env_.hosts.FindLocal(TypeOfActor(activation.record().name())) != nullptr);
+          const bool in_process = env_.hosts.FindLocal(TypeOfActor(activation.record().name())) != nullptr;
+          if (absl::Status parsed = activation.Load(*std::move(stored), in_process); !parsed.ok()) return parsed;
           Measure(activation, context);
           return absl::OkStatus();
         });

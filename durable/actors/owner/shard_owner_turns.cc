@@ -14,6 +14,8 @@
 namespace troupe::durable {
 namespace {
 
+constexpr Duration kLongestHold = absl::Milliseconds(50);
+
 // Whether the results of a direct call leave nothing to do but to reply.
 bool HasOnlyReply(const pb::TurnResults& results) {
   if (results.results_size() != 1 || results.has_unfinished()) return false;
@@ -28,6 +30,48 @@ void ShardOwner::RunTurns(const ActorPtr& actor, pb::TurnBatch&& batch, Context&
           OnTurns(owned, std::move(results), context);
           return absl::OkStatus();
         });
+}
+
+void ShardOwner::RunAttempt(const ActorPtr& run, pb::TurnBatch&& batch, HostDirectory::Target target,
+                            pb::TurnResults results, Context& context) {
+  std::string step = batch.actor();
+  Future<pb::TurnResults> pending = SendBatch(std::move(batch), Instant::Never(), target, context);
+  Await(run, std::move(pending), context,
+        [this, context, run, step = std::move(step), target = std::move(target), earlier = std::move(results)](
+            Activation& activation, absl::StatusOr<pb::TurnResults>&& reply) mutable {
+          // The one turn has finished if it was reported before, whatever has happened since.
+          const bool goes_on = reply.ok() && reply->has_unfinished();
+          if (!goes_on) {
+            activation.OnAttempted(step, earlier.results().empty() ? std::move(reply) : std::move(earlier));
+            return absl::OkStatus();
+          }
+          pb::TurnBatch resume;
+          resume.set_actor(std::move(step));
+          resume.set_owner(table_.owner());
+          resume.set_durable(true);
+          *resume.mutable_resume() = reply->unfinished();
+          if (!reply->results().empty()) earlier = *std::move(reply);
+          RunAttempt(run, std::move(resume), std::move(target), std::move(earlier), context);
+          return absl::OkStatus();
+        });
+}
+
+// One timer ends the holds of all runs, so most end sooner than they would have to.
+void ShardOwner::HoldCommit(const ActorPtr& run, Context& context) {
+  if (std::exchange(run->held, true)) return;
+  held_.push_back(run);
+  if (held_.size() == 1) Later("holds", kLongestHold, &ShardOwner::EndHolds, context);
+}
+
+void ShardOwner::EndHolds(Context& context) {
+  for (const std::weak_ptr<OwnedActor>& each : std::exchange(held_, {})) {
+    const ActorPtr run = each.lock();
+    if (run == nullptr) continue;
+    run->held = false;
+    if (run->aborted || run->retired || !run->activation.holds_commit()) continue;
+    run->activation.EndHold();
+    Advance(run, context);
+  }
 }
 
 bool ShardOwner::TryRunDirectly(pb::OwnerCall& call, Reply<actor::v1::Reply>& reply, Context& context) {
@@ -67,6 +111,11 @@ Future<pb::TurnResults> ShardOwner::SendBatch(pb::TurnBatch&& batch, Instant dea
 
 void ShardOwner::OnTurns(OwnedActor& actor, absl::StatusOr<pb::TurnResults>&& results, Context& context) {
   if (results.ok() && !results->results().empty()) SetStage(actor, InboxStage::kNone);  // it has had its turn
+  // A workflow's worker has got a turn of an ordinary actor, so this node has missed that workflow's declaration.
+  if (results.ok() && results->refusal().failure().error().reason() == CallError::UPGRADE_NEEDED) {
+    env_.hosts.catalog().Reload(kDefaultTimeout).Then([](const absl::Status&) {});
+    results->mutable_refusal()->mutable_failure()->mutable_error()->set_reason(CallError::HOST_UNAVAILABLE);
+  }
   const std::shared_ptr<const pb::HostId> before = actor.activation.instance().host;
   actor.activation.OnTurns(std::move(results), TimeOf(context));
   if (actor.activation.instance().host != before) env_.hosts.DropInstance(actor.name(), before.get());

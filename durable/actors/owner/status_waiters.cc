@@ -6,6 +6,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "cluster/health/capacity.h"
+#include "durable/workflows/run_machine.h"
 
 namespace troupe::durable {
 namespace {
@@ -15,8 +16,9 @@ constexpr Capacity kStatusWaiters{.what = "status calls that wait in a shard",
 
 }  // namespace
 
-bool StatusWaiters::Add(const std::string& actor, std::optional<uint64_t> after_version,
+bool StatusWaiters::Add(const std::string& actor, pb::OwnerCall::Kind kind, uint64_t version,
                         Reply<actor::v1::Reply> reply) {
+  const auto after_version = kind == pb::OwnerCall::AWAIT_IDLE ? std::nullopt : std::optional(version);
   constexpr size_t kMaxWaitersOfShard = 32768;
   kStatusWaiters.Report(size_, kMaxWaitersOfShard * scale_.memory);
   if (std::cmp_greater_equal(size_, kMaxWaitersOfShard * scale_.memory)) {
@@ -32,7 +34,10 @@ bool StatusWaiters::Add(const std::string& actor, std::optional<uint64_t> after_
   Waiters& waiters = waiters_[actor];
   waiters.replies.push_back(std::move(reply));
   Count(actor, 1);
-  if (after_version.has_value()) return !std::exchange(waiters.after_version, after_version).has_value();
+  const bool is_first_for_commit = kind == pb::OwnerCall::AWAIT_COMMIT && !std::exchange(waiters.await_commit, true);
+  if (after_version.has_value()) {
+    return !std::exchange(waiters.after_version, after_version).has_value() || is_first_for_commit;
+  }
   return !std::exchange(waiters.await_idle, true);
 }
 
@@ -41,7 +46,11 @@ void StatusWaiters::Check(const Activation& activation, const ActorTime& now) {
   const auto found = waiters_.find(record.name());
   if (found == waiters_.end() || !activation.loaded()) return;
   const Waiters& waiters = found->second;
-  const bool committed = waiters.after_version.has_value() && *waiters.after_version != record.commits().version();
+  // The head in memory shows a run's end before that is committed.
+  const bool run_goes_on =
+      record.head().has_run() && (!HasFinished(record.head().run().status()) || !record.commits().idle());
+  const bool committed = waiters.after_version.has_value() && *waiters.after_version != record.commits().version() &&
+                         (waiters.await_commit || !run_goes_on);
   const bool idle = waiters.await_idle && !activation.has_calls() && record.commits().idle() &&
                     !HasStoredWork(record.head(), now.wall_ms);
   if (committed || idle) Release(record.name());

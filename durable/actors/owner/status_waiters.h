@@ -29,9 +29,9 @@ class StatusWaiters {
   StatusWaiters& operator=(const StatusWaiters&) = delete;
   ~StatusWaiters() { ReleaseAll(); }
 
-  // The call waits for the head to have another version than `after_version` or, without that, for idleness. It is
-  // rejected if too many wait. Returns whether it is the first that waits for this, which may have happened already.
-  bool Add(const std::string& actor, std::optional<uint64_t> after_version, Reply<actor::v1::Reply> reply);
+  // The call waits for what its `kind` says, and has read the head at `version`. It is rejected if too many wait.
+  // Returns whether it is the first that waits for this, which may have happened already.
+  bool Add(const std::string& actor, pb::OwnerCall::Kind kind, uint64_t version, Reply<actor::v1::Reply> reply);
   // Releases the actor's waiters if something that they wait for has happened.
   void Check(const Activation& activation, const ActorTime& now);
   void Release(const std::string& actor);
@@ -44,6 +44,7 @@ class StatusWaiters {
   struct Waiters {
     std::vector<Reply<actor::v1::Reply>> replies;
     bool await_idle = false;
+    bool await_commit = false;  // any commit, and not only the one that ends a run
     std::optional<uint64_t> after_version;
   };
 

@@ -74,6 +74,7 @@ void VirtualRouter::Tell(actor::v1::Call call, Duration timeout, Done<actor::v1:
     if (!result.ok()) return done(result.status());
     actor::v1::Accepted accepted;
     accepted.set_node(result->node());
+    accepted.set_dropped(result->json() == kDroppedReply);
     done(std::move(accepted));
   });
 }
@@ -88,7 +89,8 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
     return RouteIfDeclared(std::move(call), timeout, rejection(valid), std::move(done));
   }
   timeout = std::min(timeout, kWritesComeAgain);
-  if (call.kind() != pb::OwnerCall::TELL) {
+  // The owner of a workflow's run checks a tell itself, before it acknowledges it.
+  if (call.kind() != pb::OwnerCall::TELL || hosts_.catalog().WorkflowKeepOf(TypeOfActor(call.call().actor())) != 0) {
     return std::make_shared<RoutedCall>(*this, std::move(call), timeout, std::move(done))->Attempt(0);
   }
   // A tell is acknowledged before its turn, so a host checks it now. With none to ask, a durable one is queued if

@@ -97,9 +97,9 @@ std::optional<std::string> SenderOfMarkKey(std::string_view key) {
 }
 
 bool HoldsData(const pb::ActorHead& head) {
-  return head.has_state() || !head.reminders().empty() || head.journal().last() > head.journal().deleted() ||
-         head.dead_letters() > 0 || head.inbox().size() > 0 || head.outbox().size() > 0 ||
-         (head.outcomes().awaited() > 0 && CountsOutcomes(head));
+  return head.has_state() || head.has_run() || !head.reminders().empty() ||
+         head.journal().last() > head.journal().deleted() || head.dead_letters() > 0 || head.inbox().size() > 0 ||
+         head.outbox().size() > 0 || (head.outcomes().awaited() > 0 && CountsOutcomes(head));
 }
 
 bool IsFlooded(const pb::ActorHead& head, size_t queue_limit, bool for_response) {
@@ -115,7 +115,7 @@ uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms) {
 }
 
 bool HasStoredWork(const pb::ActorHead& head, int64_t now_ms) {
-  if (head.has_requests() && head.requests().due_ms() <= now_ms) return true;
+  if (head.run().deleting() || (head.run().due_ms() != 0 && head.run().due_ms() <= now_ms)) return true;
   return head.inbox().size() > 0 || head.outbox().size() > 0 || head.deleting() ||
          CountOverdueReminders(head, now_ms) > 0 || (head.has_requests() && head.requests().due_ms() <= now_ms);
 }

@@ -19,7 +19,7 @@
 //
 // TAG is the smallest decimal number whose slot is in the bucket. For a user without the admin role, KEY is a SHA-256
 // hash of the key and the user's name. A worker's state is JSON with the type name "json"; the states of sagas and
-// projections are in patterns.proto.
+// projections are in patterns.proto. The events of a workflow's run are the pages of its history.
 //
 // A row that the previous release would misread must wait for a new cluster version, and so for a new backup format.
 #ifndef TROUPE_DURABLE_ACTORS_ROWS_ACTOR_ROWS_H_
@@ -110,6 +110,10 @@ inline bool IsRevocableTick(const pb::QueuedMessage& message) {
 }
 // Whether an actor that deletes itself loses the message.
 inline bool EndsWithActor(const pb::QueuedMessage& message) { return IsRevocableTick(message) || message.response(); }
+inline bool IsWithdrawalOf(const pb::QueuedMessage& withdrawal, const pb::QueuedMessage& request) {
+  return request.has_tag() && request.sender() == withdrawal.sender() &&
+         request.context_json() == withdrawal.context_json();
+}
 // The number of the message at this index of the inbox's overflow, which counts from 0 and may be beyond its end.
 inline uint64_t SequenceInOverflow(const pb::ActorHead& head, uint64_t index) {
   const NumberGaps& gaps = head.overflow().gaps();

@@ -79,7 +79,7 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return nil, client.Tell(ctx, c.Actor, c.Method, optional(c.Arg))
 	case "status", "wait_idle", "actor_delete", "actor_list", "dead_letters", "replay":
 		return manageActors(ctx, client, c)
-	case "flow_start", "flow_signal", "flow_cancel", "flow_result", "flow_status":
+	case "flow_start", "flow_signal", "flow_cancel", "flow_retry", "flow_result", "flow_status", "flow_list":
 		return callWorkflow(ctx, client, c)
 	case "publish":
 		return nil, publish(ctx, client, c)

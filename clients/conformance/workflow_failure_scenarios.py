@@ -41,7 +41,7 @@ class WorkflowFailureTest(WorkflowScenario):
     def count_failed_runs(self) -> float:
         lines = [line for each in self.cluster.nodes for line in each.http("/metrics")[2].decode().splitlines()]
         return sum(float(line.split()[-1]) for line in lines
-                   if line.startswith("troupe_workflow_runs") and f'"{self.name}"' in line and '"failed"' in line)
+                   if line.startswith("troupe_workflow_ended_runs") and f'"{self.name}"' in line and '"failed"' in line)
 
 
 class WorkflowRetryTest(WorkflowScenario):

@@ -51,7 +51,7 @@ class Traffic:
     def unhandled(self, actor: str, error: str) -> Unhandled | None:
         """`error` is that of an inbox which waits without having failed."""
         no_method, no_type = f"{actor} has no message ", "no node hosts the actor type "
-        if not error.startswith((no_method, no_type)):
+        if not error.startswith((no_method, no_type, "no worker has the step ")):
             return None
         for sender, target, method in self._sends:
             if (target == actor and error.startswith(f'{no_method}"{method}"')) or (

@@ -1,5 +1,7 @@
 """Workflows, a rate limit and a feed keep their promises while workers and nodes are killed and shards split.
 
+The workflows also go through the restore of a backup.
+
 `./run gate --only=sdks` installs the SDKs below one directory, and passes it in SDK_ROOT. Without that, the test uses
 only the Python SDK, from the source tree.
 """
@@ -9,6 +11,7 @@ import dataclasses
 import itertools
 import json
 import os
+import shutil
 import sys
 import time
 from collections.abc import Callable
@@ -24,7 +27,7 @@ from rate_check import assert_within_rate, busiest_second, now_ms  # noqa: E402
 from sdk_driver import Command, Driver, Fields  # noqa: E402
 from sdk_profile import PYTHON  # noqa: E402
 from supervisor import Supervisor  # noqa: E402
-from workflow_scripts import Instruction, call, fan, signal, sleep  # noqa: E402
+from workflow_scripts import Instruction, all_of, call, child, fan, keep, signal, sleep  # noqa: E402
 
 SDK_ROOT = os.environ.get("SDK_ROOT")
 DRIVERS = {"python": PYTHON.command}
@@ -35,6 +38,8 @@ PATIENCE = 180
 ENDLESS_RETRIES = {"max_duration_ms": 3600_000, "initial_backoff_ms": 100, "max_backoff_ms": 1000}
 # Handlers that are given this key wait, or fail, while it exists.
 HOLD = "hold"
+# These keys are for steps that fail until the end of the test, and until an operator retries their runs.
+OUTAGE, BUG = "outage", "bug"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -43,32 +48,62 @@ class Path:
 
     name: str
     after_charge: list[Instruction]
-    # What the customer does once the charge has begun: "approve", "cancel" or nothing.
+    # What the customer does once the step `decides_after` has begun: one of COMMANDS, or nothing.
     command: str | None
     effects: list[str]
     # The code of the run's error, or None if it completes.
     code: str | None
     charge: dict[str, Any] = dataclasses.field(default_factory=dict)
+    decides_after: str | None = "charge"
+    compensates: bool = True
 
     def script(self) -> dict[str, Any]:
-        undo = [] if "fail" in self.charge else [call("refund")]
+        undo = [call("refund")] if self.compensates else []
         return {"do": [call("charge", **self.charge), *self.after_charge], "undo": undo}
 
 
+COMMANDS = {"approve": {"op": "flow_signal", "name": "approve", "value": True}, "cancel": {"op": "flow_cancel"},
+            "withdraw": {"op": "flow_cancel", "withdraw": True}}
 APPROVAL, REFUSE = signal("approve", timeout_ms=3600_000), {"op": "fail"}
+REFUSED, REFUNDED = "FAILED_PRECONDITION", ["charge", "ship", "refund"]
+# An operator retries this run after each failure. Its steps have one attempt, so a kill may fail it too.
+RETRIED = Path("retried-run", [APPROVAL, call("ship", outage=BUG)], "approve", ["charge", "ship"], None,
+               decides_after=None, compensates=False)
+# An operator takes this run back to its beginning, once.
+REWOUND = Path("rewound-run", [APPROVAL, call("ship", fail=True)], "approve", REFUNDED * 2, REFUSED)
 PATHS = [
     Path("success", [APPROVAL, sleep(500), fan(2, "pack"), call("ship")], "approve",
          ["charge", "pack", "pack", "ship"], None),
     Path("slow-step", [APPROVAL, call("ship", hold=HOLD)], "approve", ["charge", "ship"], None),
     Path("retried-step", [APPROVAL, call("ship", outage=HOLD)], "approve", ["charge", "ship"], None),
-    Path("timeout", [signal("approve", timeout_ms=2000), REFUSE], None, ["charge", "refund"], "FAILED_PRECONDITION"),
-    Path("rejection", [APPROVAL, REFUSE], "approve", ["charge", "refund"], "FAILED_PRECONDITION"),
+    Path("timeout", [signal("approve", timeout_ms=2000), REFUSE], None, ["charge", "refund"], REFUSED),
+    Path("rejection", [APPROVAL, REFUSE], "approve", ["charge", "refund"], REFUSED),
     Path("cancelled-wait", [APPROVAL, call("ship")], "cancel", ["charge", "refund"], "CANCELLED"),
     Path("cancelled-step", [APPROVAL, call("ship")], "cancel", ["charge", "refund"], "CANCELLED", {"hold": HOLD}),
-    Path("failed-step", [APPROVAL, call("ship", fail=True)], "approve", ["charge", "ship", "refund"],
-         "FAILED_PRECONDITION"),
-    Path("declined", [], None, ["charge"], "FAILED_PRECONDITION", {"fail": True}),
+    Path("withdrawn-step", [call("ship", outage=OUTAGE)], "withdraw", REFUNDED, "CANCELLED", decides_after="ship"),
+    Path("failed-step", [APPROVAL, call("ship", fail=True)], "approve", REFUNDED, REFUSED),
+    Path("declined", [], None, ["charge"], REFUSED, {"fail": True}, compensates=False),
+    Path("children", [APPROVAL, *(keep(leg, child(call("book", hold=HOLD))) for leg in "ab"), all_of("a", "b"),
+                      call("ship")], "approve", ["charge", "book", "book", "ship"], None),
+    Path("failed-child", [APPROVAL, child(call("book"), REFUSE, undo=[call("release")])], "approve",
+         ["charge", "book", "release", "refund"], REFUSED),
+    Path("cancelled-child", [child(call("book"), APPROVAL, undo=[call("release")])], "cancel",
+         ["charge", "book", "release", "refund"], "CANCELLED", decides_after="book"),
+    RETRIED,
+    REWOUND,
 ]
+
+
+@dataclasses.dataclass(frozen=True)
+class Order:
+    type: str
+    run: str
+    path: Path
+
+
+def subject_of(call: Fields) -> str:
+    """A step's actor is GROUP:WORKFLOW:ID/ENTRY, and a child's ID is WORKFLOW:ID/ENTRY. Both give the order's ID."""
+    return call["actor"].split("/")[0].rpartition(":")[2]
 
 
 class Bank:
@@ -78,12 +113,11 @@ class Bank:
         first_calls: dict[str, Fields] = {}
         for each in sorted(calls, key=lambda each: each["at_ms"]):
             first = first_calls.setdefault(each["id"], each)
-            assert (first["actor"], first["tag"]) == (each["actor"], each["tag"]), f"one ID for {first} and {each}"
+            assert (subject_of(first), first["tag"]) == (subject_of(each), each["tag"]), f"one ID: {first}, {each}"
         self.duplicates = len(calls) - len(first_calls)
         self.effects: dict[str, list[str]] = collections.defaultdict(list)
         for each in first_calls.values():
-            # A step's actor is GROUP:WORKFLOW:ID/ENTRY.
-            self.effects[each["actor"].split(":", 1)[1].split("/")[0]].append(each["tag"])
+            self.effects[subject_of(each)].append(each["tag"])
 
 
 class FaultTest(ScaleTest):
@@ -109,7 +143,8 @@ class FaultTest(ScaleTest):
         return driver
 
     def start_worker(self, language: str, op: str, **arguments: Any) -> None:
-        self.workers.append(Supervisor(lambda: self.start_driver(language), op, retry=ENDLESS_RETRIES, **arguments))
+        arguments = {"retry": ENDLESS_RETRIES, **arguments}
+        self.workers.append(Supervisor(lambda: self.start_driver(language), op, **arguments))
         self.workers[-1].runs[0][1].result()
 
     def host_jobs(self) -> None:
@@ -164,57 +199,118 @@ class FaultTest(ScaleTest):
 
 
 class OrderFaultTest(FaultTest):
-    # For each of five faults.
-    ORDERS_PER_WAVE = 81
+    # For each of six faults.
+    ORDERS_PER_WAVE = 75
 
-    def place_orders(self, fault: Callable[[], None]) -> None:
-        """The fault comes while some orders start, some wait, and some have a step in flight."""
-        wave = {}
-        for number in range(len(self.orders), len(self.orders) + self.ORDERS_PER_WAVE):
-            path, kind = PATHS[number % len(PATHS)], self.types[number // len(PATHS) % len(self.types)]
-            wave[kind, f"{path.name}-{number}"] = path
-        self.orders.update(wave)
-
-        def start(orders: list[tuple[str, str]]) -> list[Command]:
-            return [self.send("flow_start", type=kind, run=run, input=wave[kind, run].script()) for kind, run in orders]
-
-        def decide(orders: list[tuple[str, str]]) -> list[Command]:
-            self.await_condition("the charges have begun",
-                                 lambda: {":".join(order) for order in orders} <= Bank(self.starts()).effects.keys())
-            commands = {"approve": {"op": "flow_signal", "name": "approve", "value": True},
-                        "cancel": {"op": "flow_cancel"}}
-            return [self.send(type=kind, run=run, **commands[command])
-                    for kind, run in orders if (command := wave[kind, run].command)]
-
-        early, late = list(wave)[::2], list(wave)[1::2]
-        self.results([self.send("set", key=HOLD.encode(), value=b"")])
-        self.results(start(early))
-        in_flight = decide(early) + start(late)
-        fault()
-        self.results(in_flight)
-        self.results(decide(late))
-        self.results([self.send("delete", key=HOLD.encode())])
-
-    def test_orders_take_every_path_and_the_bank_sees_each_effect_once(self) -> None:
-        # A run is replayed only by the SDK that has begun it, so each language has its own workflow.
-        self.types = [f"order-{language}" for language in DRIVERS]
+    def host_workflows(self) -> None:
+        """A run is replayed only by the SDK that has begun it, so each language has its own workflows."""
         for language in [*DRIVERS] * 2:
             self.start_worker(language, "flow_host", type=f"order-{language}", version=1)
-        self.orders: dict[tuple[str, str], Path] = {}
+        for language in DRIVERS:
+            self.start_worker(language, "flow_host", type=f"fragile-{language}", version=1, retry={"max_attempts": 1})
+
+    def new_wave(self, paths: list[Path]) -> list[Order]:
+        wave, languages = [], list(DRIVERS)
+        for number in range(len(self.orders), len(self.orders) + self.ORDERS_PER_WAVE):
+            path, language = paths[number % len(paths)], languages[number // len(paths) % len(languages)]
+            wave.append(Order(f"{'fragile' if path is RETRIED else 'order'}-{language}", f"{path.name}-{number}", path))
+        self.orders += wave
+        self.results([self.send("set", key=HOLD.encode(), value=b"")])
+        return wave
+
+    def send_to(self, order: Order, op: str, **arguments: Any) -> Command:
+        return self.send(op, type=order.type, run=order.run, **arguments)
+
+    def start(self, orders: list[Order]) -> list[Command]:
+        return [self.send_to(order, "flow_start", input=order.path.script()) for order in orders]
+
+    def await_decisions(self, orders: list[Order]) -> None:
+        def have_begun() -> bool:
+            effects = Bank(self.starts()).effects
+            return all(order.path.decides_after in (None, *effects[order.run]) for order in orders)
+
+        self.await_condition("the customers can decide", have_begun)
+
+    def decide(self, orders: list[Order]) -> list[Command]:
+        self.await_decisions(orders)
+        return [self.send_to(order, **COMMANDS[order.path.command]) for order in orders if order.path.command]
+
+    def release(self) -> None:
+        self.results([self.send("delete", key=HOLD.encode())])
+
+    def await_ends(self, orders: list[Order]) -> list[str | None]:
+        """Returns the codes of their errors."""
+        results = [self.send_to(order, "flow_result") for order in orders]
+        self.await_condition("the orders have ended", lambda: all(each.replies.qsize() for each in results))
+        return [(each.outcome()["error"] or Fields())["code"] for each in results]
+
+    def retry(self) -> list[Command]:
+        """What an operator does about the failed orders so far."""
+        retried = [order for order in self.orders if order.path is RETRIED]
+        rewound = [order for order in self.orders if order.path is REWOUND and order.run not in self.rewound]
+        self.rewound.update(order.run for order in rewound)
+        self.await_ends(retried + rewound)
+        return [*(self.send_to(order, "flow_retry") for order in retried),
+                *(self.send_to(order, "flow_retry", from_entry=0) for order in rewound)]
+
+    def place_orders(self, fault: Callable[[], None]) -> None:
+        """The fault comes while some orders start, some wait, some are retried, and some have a step in flight."""
+        retries = self.retry()
+        wave = self.new_wave(PATHS)
+        early, late = wave[::2], wave[1::2]
+        self.results(self.start(early))
+        in_flight = retries + self.decide(early) + self.start(late)
+        fault()
+        self.results(in_flight)
+        self.results(self.decide(late))
+        self.release()
+
+    def place_orders_and_restore(self) -> None:
+        """The orders finish after the backup, and then again in a new cluster that was restored from it."""
+        self.results(self.retry())
+        backup, wave = os.path.join(self.directory, "backup"), self.new_wave([p for p in PATHS if p is not REWOUND])
+        self.results(self.start(wave))
+        self.await_decisions(wave)
+        self.troupe("backup", backup)
+        self.results(self.decide(wave))
+        self.release()
+        self.await_ends(wave)
+
+        self.stop_workers()
+        for each in self.nodes:
+            each.kill()
+            shutil.rmtree(each.data_dir)
+        self.nodes = []
+        for flags in (["--shards=4"], [], []):
+            self.add_node(*flags)
+        self.await_balance()
+        self.troupe("restore", backup)
+        self.client = self.start_driver("python")
+        self.host_workflows()
+        self.results(self.decide(wave))
+        self.release()
+
+    def test_orders_take_every_path_and_the_bank_sees_each_effect_once(self) -> None:
+        self.orders: list[Order] = []
+        self.rewound: set[str] = set()
+        self.host_workflows()
+        self.results([self.send("set", key=key.encode(), value=b"") for key in (OUTAGE, BUG)])
         for fault in (self.kill_workers, lambda: self.kill_nodes(self.nodes[0]), self.kill_nodes,
                       lambda: self.troupe("rebalance", "--shards=6"), lambda: self.kill_workers(*self.workers[::2])):
             self.place_orders(fault)
         self.await_splits()
+        self.place_orders_and_restore()
 
-        results = {order: self.send("flow_result", type=order[0], run=order[1]) for order in self.orders}
-        self.await_condition("all orders have ended", lambda: all(each.replies.qsize() for each in results.values()))
-        self.assertEqual({order: (result.outcome()["error"] or Fields())["code"] for order, result in results.items()},
-                         {order: path.code for order, path in self.orders.items()})
+        self.await_ends(self.orders)
+        self.results([self.send("delete", key=BUG.encode())])
+        self.results(self.retry())
+        self.assertEqual(dict(zip((order.run for order in self.orders), self.await_ends(self.orders), strict=True)),
+                         {order.run: order.path.code for order in self.orders})
         self.stop_workers()
         bank = Bank(self.starts())
-        self.assertEqual(bank.effects, {":".join(order): path.effects for order, path in self.orders.items()})
+        self.assertEqual(bank.effects, {order.run: order.path.effects for order in self.orders})
         self.assertGreater(bank.duplicates, 0)
-        self.assert_no_dead_letters(*self.types, *(f"{name}-steps" for name in self.types))
+        self.assert_no_dead_letters(*{order.type + suffix for order in self.orders for suffix in ("", "-steps")})
         print(f"{len(self.orders)} orders in {', '.join(DRIVERS)}: {sum(map(len, bank.effects.values()))} effects, "
               f"and {bank.duplicates} repeated calls")
 

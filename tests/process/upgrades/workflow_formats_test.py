@@ -14,7 +14,7 @@ import stored_data
 from backlogs import Backlog
 
 # `charge` gives another result than in the recording, so a run's result shows whether its log was kept.
-ACTORS = """
+WORKFLOW = """
 import datetime
 
 shop = worker.steps("shop")
@@ -28,7 +28,8 @@ async def place(flow, item: str):
     payment = await flow.call(charge, item)
     approval = await flow.signal("approve", timeout=datetime.timedelta(days=36_500))
     return [payment, approval, await flow.signal("address")]
-
+"""
+ACTORS = """
 @worker.actor("mailer", state=[])
 class Mailer:
     def mail(self, ctx, number: int):
@@ -66,9 +67,14 @@ class Format15Test(scale_cluster.ScaleTest):
         backlog = Backlog(self, at)
         self.assertEqual(backlog.describe("mailer:waiting").inbox.size, 1, "the job that waits for its rate limit")
         python_worker.start(self, at, ACTORS)
-        self.assert_continues_runs()
         self.assert_continues_feed(backlog)
+        self.assertEqual(self.describe_run("finished")["result"], ["recorded payment for tea", "yes", "home"])
         self.assert_has_etcd_users(at)
+        # Today's SDKs host workflows only in a cluster whose upgrade is finalized.
+        if stored_data.cluster_version(at) < node.NEWEST_VERSION:
+            stored_data.finalize(at)
+        python_worker.start(self, at, WORKFLOW)
+        self.assert_continues_runs()
 
     def describe_run(self, run_id):
         return json.loads(self.troupe("-o", "json", "workflow", "describe", "order", run_id))

@@ -37,8 +37,16 @@ class Release07Test(scale_cluster.ScaleTest):
             files.extractall(self.fixture)
         self.runs = json.loads((self.fixture / "runs.json").read_text())
 
-    def test_the_runs_in_its_directory_finish(self) -> None:
-        self.assert_finishes_runs(stored_data.open_directory(self.node(data_dir="fixture/n1")))
+    def test_a_new_worker_is_refused_and_changes_nothing_until_the_upgrade_is_finalized(self) -> None:
+        n1 = stored_data.open_directory(self.node(data_dir="fixture/n1"))
+        for language in DRIVERS:
+            with connected(language, n1) as driver:
+                error = driver.send("flow_host", type=language, version=2).error()
+            self.assertEqual(error["code"], "FAILED_PRECONDITION", error)
+            self.assertIn("finalize", error["message"])
+        self.assert_runs_are_whole(n1)
+        stored_data.finalize(n1)
+        self.assert_finishes_runs(n1)
 
     def test_the_runs_in_its_directory_finish_after_an_upgrade(self) -> None:
         self.assert_finishes_runs(stored_data.open_directory(self.node(data_dir="fixture/n1"), finalized=True))
@@ -92,8 +100,6 @@ class Release07Test(scale_cluster.ScaleTest):
                     send(client, actor, command)
             for actor, run in runs.items():
                 workflow, run_id = actor.split(":")
-                # A run whose start is still queued is not found.
-                node.wait_until(f"{actor} is stored", lambda actor=actor: stored_state(at, actor))
                 client.send("flow_result", type=workflow, run=run_id).outcome()
                 self.assertEqual(ending_of(client.call("flow_status", type=workflow, run=run_id)), run["ending"], actor)
                 self.assertEqual(describe(at, actor).dead_letters, 0, actor)

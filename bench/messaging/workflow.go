@@ -21,9 +21,9 @@ var order = workflow.New[int, int]("order")
 // runFunc starts a new run of a workflow, and waits for its result.
 type runFunc func(ctx context.Context, id string, input int) (int, error)
 
-func runsOf(w workflow.Workflow[int, int], client *troupe.Client) runFunc {
+func runsOf(w workflow.Workflow[int, int], client *troupe.Client, timeout time.Duration) runFunc {
 	return func(ctx context.Context, id string, input int) (int, error) {
-		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		run := w.Run(client, id)
 		if err := run.Start(ctx, input); err != nil {
@@ -88,7 +88,7 @@ func troupeWorkflow(ctx context.Context, b *bench, program string, servers int) 
 	if err != nil {
 		return nil, err
 	}
-	return newWorkflowLoad(ctx, s, runsOf(order, client))
+	return newWorkflowLoad(ctx, s, runsOf(order, client, callTimeout))
 }
 
 func restateWorkflow(ctx context.Context, b *bench, program string, servers int) (*workflowLoad, error) {

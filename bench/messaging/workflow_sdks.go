@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	shortChain = 200
-	longChain  = 2000
+	chainSteps      = 2000
+	quickChainSteps = 200
 )
 
 // chain calls one step as often as its input says, and returns that number.
@@ -65,7 +65,7 @@ func measureWorkflowSDKs(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
-		load, err := newWorkflowLoad(ctx, s, runsOf(order, client))
+		load, err := newWorkflowLoad(ctx, s, runsOf(order, client, callTimeout))
 		if err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func measureWorkflowSDKs(ctx context.Context, b *bench) error {
 		return err
 	}
 	for i, s := range c.sides {
-		if err := measureChains(ctx, b, s, runsOf(chain, clients[i])); err != nil {
+		if err := measureChains(ctx, b, s, runsOf(chain, clients[i], 2*patience)); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
@@ -85,13 +85,17 @@ func measureWorkflowSDKs(ctx context.Context, b *bench) error {
 // measureChains reports the CPU time of a long run over that of a short one. Both samples have equally many steps, so
 // that the coarse clock of a process measures them equally well.
 func measureChains(ctx context.Context, b *bench, s side, start runFunc) error {
+	long := chainSteps
+	if b.quick {
+		long = quickChainSteps
+	}
 	var results [2]*result
 	last := 0
 	for range b.runs {
-		for i, steps := range []int{longChain, shortChain} {
+		for i, steps := range []int{long, long / 10} {
 			s.run = func(ctx context.Context, _ time.Duration) (sample, error) {
 				begin := time.Now()
-				for range longChain / steps {
+				for range long / steps {
 					last++
 					count, err := start(ctx, strconv.Itoa(last), steps)
 					if err != nil {
@@ -101,7 +105,7 @@ func measureChains(ctx context.Context, b *bench, s side, start runFunc) error {
 						return sample{}, fmt.Errorf("a run of %d steps has counted %d", steps, count)
 					}
 				}
-				return sample{operations: longChain / steps, elapsed: time.Since(begin)}, nil
+				return sample{operations: long / steps, elapsed: time.Since(begin)}, nil
 			}
 			m, err := measure(ctx, s, b.duration, s.servers)
 			if err != nil {

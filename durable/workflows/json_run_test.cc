@@ -100,7 +100,7 @@ TEST(JsonRunTest, AMalformedFieldIsNamed) {
       {R"("log": [7])", "log"},
       {R"("log": [{}])", "kind"},
       {R"("log": [{"kind": "sleep", "until_ms": 1e99}])", "until_ms"},
-      {R"("log": [{"kind": "call", "error": []}])", "error"},
+      {R"("log": [{"kind": "call", "done_ms": 1, "error": []}])", "error"},
       {R"("signals": [{"value": 1}])", "name"},
   };
   for (const auto& [members, field] : cases) {

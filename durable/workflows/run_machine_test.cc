@@ -177,8 +177,8 @@ TEST_F(StartedRunTest, NamesAndIdsNeverChange) {
   const RunMachine::Request request = Replay(Call(0)).at(0);
   EXPECT_EQ(request.target, "shop:order:17/1000.0.0");
   EXPECT_EQ(request.context_json, "[1000,0,0]");
-  EXPECT_EQ(request.id, "STEPID");
-  EXPECT_EQ(HashOfJsonValue(R"({"a":[1,"b",null,0.5]})"), 0U);
+  EXPECT_EQ(request.id, "48ddd187bf87c04f837fc3c82e037688");
+  EXPECT_EQ(HashOfJsonValue(R"({"a":[1,"b",null,0.5]})"), 16224821183213348971U);
 }
 
 TEST_F(StartedRunTest, ARetrySendsTheUnhandledCallAgainUnderItsId) {

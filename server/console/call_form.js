@@ -3,10 +3,8 @@ import {act} from './action.js';
 import {button, field, h, href, millis, show, statusLine} from './dom.js';
 import {guardDraft, mayDiscard} from './draft.js';
 import {STORED_PACE, loader} from './load.js';
-import {isInDoubt, request} from './request.js';
+import {isInDoubt, randomHex, request} from './request.js';
 import {jsonBlock} from './value.js';
-
-const randomHex = (size) => Array.from(crypto.getRandomValues(new Uint8Array(size)), (byte) => byte.toString(16).padStart(2, '0')).join('');
 
 // The idempotency keys that the console has chosen, for the calls whose outcome is not known. Such a call keeps its key
 // when the user repeats it. A first attempt needs one too, because a browser repeats a request whose connection breaks.
@@ -32,8 +30,11 @@ async function deliver(path, body, headers, typedKey) {
 }
 
 function failureText(error) {
-  const text = error.unanswered ? `${error.message}; the message may have been delivered` : `${error.code ?? error.status}: ${error.message}`;
-  return isInDoubt(error) ? `${text}. A durable actor applies it only once if you send it again unchanged.` : text;
+  const text = error.unanswered ? error.message : `${error.code ?? error.status}: ${error.message}`;
+  if (!isInDoubt(error)) return text;
+  // An error with a `delivery` says this itself.
+  const doubt = error.delivery ? '' : '; the message may have been delivered';
+  return `${text}${doubt}. A durable actor applies it only once if you send it again unchanged.`;
 }
 
 // `readMessages` resolves with the messages of the actor's type. With `traced`, the outcome links to the call's trace.

@@ -4,11 +4,18 @@
 // The node answers within 28 s, so only a dead connection takes this long.
 const PATIENCE = 120_000;
 
+export const randomHex = (size) => Array.from(crypto.getRandomValues(new Uint8Array(size)), (byte) => byte.toString(16).padStart(2, '0')).join('');
+
+// A browser repeats a request by itself when a reused connection breaks. The node recognizes a repeated POST by this ID,
+// and refuses it. A repeat is harmless if it has an idempotency key, or a condition as the writes of keys do.
+const withRequestId = ({method, headers = {}}) =>
+  (method === 'POST' && !headers['Idempotency-Key'] ? {...headers, 'Troupe-Request-Id': randomHex(16)} : headers);
+
 // Resolves with the response's `headers`, and its body as `bytes` and as `text()`.
-export async function request(path, options) {
+export async function request(path, options = {}) {
   let response, bytes;
   try {
-    response = await fetch(path, {signal: AbortSignal.timeout(PATIENCE), ...options});
+    response = await fetch(path, {signal: AbortSignal.timeout(PATIENCE), ...options, headers: withRequestId(options)});
     bytes = new Uint8Array(await response.arrayBuffer());
   } catch {
     throw Object.assign(new Error('The node did not answer'), {unanswered: true});

@@ -28,6 +28,9 @@ constexpr size_t kReservedConnections = 256;
 constexpr size_t kMaxRunningRequests = 64;
 constexpr Capacity kHttpRequests{.what = "HTTP requests in progress",
                                  .remedy = "send fewer at once, or spread the clients over more nodes"};
+// A browser repeats a request within minutes, and people make far fewer changes than this in that time.
+constexpr size_t kRememberedRequestIds = 4096;
+constexpr size_t kMaxRequestIdBytes = 64;
 
 size_t MaxActorCalls(size_t connections) { return connections - std::min(connections / 2, kReservedConnections); }
 
@@ -57,6 +60,7 @@ Door::Door(std::unique_ptr<HttpServer> server, AccessControl& access, std::vecto
     : backend_{access,
                std::move(websocket_origins),
                {MaxActorCalls(server->max_connections()), budget.actor_call_bytes}},
+      request_ids_(kRememberedRequestIds),
       server_(std::move(server)) {}
 
 void Door::Serve(const NodeParts& parts) {
@@ -148,6 +152,19 @@ std::optional<HttpAnswer> Door::ScreenBody(const HttpRequest& request) {
   return TextAnswer(413, absl::StrCat("this request needs a Content-Length of at most ", kMaxAnonymousBodyBytes));
 }
 
+std::optional<HttpAnswer> Door::CheckRequestId(const Admitted& admitted, const HttpRequest& request) {
+  // Logging in or out twice does no harm, and callers without credentials must not displace the IDs of users.
+  if (request.Reads() || admitted.route->rule.who == AccessRule::Who::kAnyone) return std::nullopt;
+  const auto header = request.headers.find("troupe-request-id");
+  if (header == request.headers.end()) return std::nullopt;
+  const std::string& id = header->second;
+  if (id.empty() || id.size() > kMaxRequestIdBytes) {
+    return TextAnswer(400, absl::StrCat("Troupe-Request-Id must have 1 to ", kMaxRequestIdBytes, " bytes"));
+  }
+  if (request_ids_.Add(admitted.principal.user->name, id)) return std::nullopt;
+  return TextAnswer(502, "the node got this request a second time, and did not run it again");
+}
+
 void Door::Answer(const HttpRequest& request, const HttpServer::Respond& respond) {
   const HttpServer::Respond hardened = [this, respond](std::function<HttpAnswer()> make) {
     respond([this, make = std::move(make)] {
@@ -163,6 +180,10 @@ void Door::Answer(const HttpRequest& request, const HttpServer::Respond& respond
   std::variant<Admitted, HttpAnswer> outcome = Admit(request);
   if (auto* refusal = std::get_if<HttpAnswer>(&outcome)) return RespondWith(hardened, std::move(*refusal));
   const Admitted& admitted = std::get<Admitted>(outcome);
+  // This precedes the refusals for overload, which would tell the sender of a repeat that nothing was written.
+  if (std::optional<HttpAnswer> refusal = CheckRequestId(admitted, request)) {
+    return RespondWith(hardened, *std::move(refusal));
+  }
   if (!admitted.route->options.counted) return Dispatch(admitted, request, hardened);
   kHttpRequests.Report(running_requests_, kMaxRunningRequests);
   if (running_requests_ == kMaxRunningRequests) {

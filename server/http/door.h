@@ -20,6 +20,7 @@
 #include "server/access/access_control.h"
 #include "server/http/http_server.h"
 #include "server/http/node_parts.h"
+#include "server/http/recent_ids.h"
 #include "server/http/routes.h"
 
 namespace troupe {
@@ -61,12 +62,15 @@ class Door {
   std::variant<Admitted, HttpAnswer> Admit(const HttpRequest& request);
   HttpAnswer AnswerWithoutRoute(const HttpRequest& request);
   std::optional<HttpAnswer> ScreenBody(const HttpRequest& request);
+  // Remembers the Troupe-Request-Id of a write. The answer is a refusal.
+  std::optional<HttpAnswer> CheckRequestId(const Admitted& admitted, const HttpRequest& request);
   void Answer(const HttpRequest& request, const HttpServer::Respond& respond);
   void Dispatch(const Admitted& admitted, const HttpRequest& request, const HttpServer::Respond& respond);
 
   std::atomic<size_t> watch_count_ = 0;
   // Only the loop's thread touches these.
   HttpBackend backend_;
+  RecentIds request_ids_;
   size_t running_requests_ = 0;               // without probes and actor calls
   const std::unique_ptr<HttpServer> server_;  // the last member, since its thread uses the others
 };

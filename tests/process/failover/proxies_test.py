@@ -258,6 +258,9 @@ class ProxyTest(tls_cluster.TlsTest):
         self.assertEqual(https(SITE, public, "/v1/kv/app/a")[0], 401)
         self.assertEqual(https(SITE, public, "/v1/kv/app/a", "PUT", body=b"", headers=foreign)[0], 403)
         self.assertEqual(https(SITE, public, "/v1/kv/app/a", "PUT", body=LARGEST_VALUE, headers=page)[0], 200)
+        once = {**page, "Troupe-Request-Id": "a"}
+        repeats = [https(SITE, public, "/v1/kv/app/b", "PUT", body=b"", headers=once)[0] for _ in range(12)]
+        self.assertEqual(repeats, [200] + [502] * 11)
         self.nodes[0].stop()
         for _ in range(6):
             self.assertEqual(https(SITE, public, "/v1/kv/app/a", headers=page), (200, LARGEST_VALUE))

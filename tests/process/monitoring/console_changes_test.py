@@ -12,6 +12,28 @@ from troupe.actor.v1 import actor_pb2, virtual_pb2, virtual_pb2_grpc
 from troupe.kv.v1 import kv_pb2
 
 LARGEST = 2**63 - 1
+# An actor that is not durable, and has the counter's message.
+TALLY = """
+@worker.actor("tally")
+class Tally:
+    value = 0
+
+    def Add(self, ctx, add):
+        Tally.value += int(add["n"])
+        return {"value": str(Tally.value)}
+"""
+HOPELESS = """
+@worker.actor("job", state=0, retry=troupe.RetryPolicy(max_attempts=1))
+class Job:
+    count = 0
+
+    def run(self, ctx):
+        Job.count += 1
+        raise troupe.FailedPreconditionError(f"run {Job.count}")
+
+    def runs(self, ctx):
+        return Job.count
+"""
 # ChromeDriver answers the browser's own question by itself, so a test can see only whether the page asks for it.
 ASKS_BEFORE_UNLOAD = "return !dispatchEvent(new Event('beforeunload', {cancelable: true}))"
 
@@ -88,6 +110,42 @@ class ActionTest(SharedActions, DirectCase):
         self.find("#ask").click()
         self.find("#outcome.good, #outcome.bad")
         self.assert_counter("counter:a", 30)
+
+    def test_the_browsers_own_retry_does_not_reach_an_actor_that_is_not_durable(self) -> None:
+        python_worker.start(self, self.n1, TALLY)
+        self.prepare_call("tally:a")
+        for button, response, value in ("#ask", b'"30"}', "30"), ("#tell", b"202 Accepted", "60"):
+            self.link.blocked_content = response
+            self.find(button).click()
+            outcome = self.find("#outcome.good, #outcome.bad").text
+            self.assertEqual(json.loads(self.add("tally:a", 0)), {"value": value})
+            self.assertIn("may have been delivered", outcome)
+
+    def test_the_browsers_own_retry_does_not_delete_what_an_actor_has_stored_since(self) -> None:
+        self.add("counter:a", 7)
+        self.open("actor/counter:a")
+        self.find("#delete").click()
+        self.link.blocked_content = b'{"deleted":true}'
+        self.link.round_trip = 3  # so that the next call arrives before the browser's retry
+        self.find("#delete-now").click()
+        node.wait_until("the actor is deleted", lambda: json.loads(self.add("counter:a", 0)) == {"value": "0"})
+        self.add("counter:a", 5)
+        outcome = self.find("#changed.good, #changed.bad").text
+        self.assert_counter("counter:a", 5)
+        self.assertIn("may have been made", outcome)
+
+    def test_the_browsers_own_retry_does_not_replay_a_letter_that_has_failed_again(self) -> None:
+        python_worker.start(self, self.n1, HOPELESS)
+        self.n1.actors.Tell(actor_pb2.Call(actor="job:a", message="run"))
+        self.open("actor/job:a")
+        self.find("#dead-letters tr", "run 1")
+        self.link.blocked_content = b'{"count":1,'
+        self.link.round_trip = 3  # so that the letter fails before the browser's retry arrives
+        self.find("#dead-letters button", "Replay all").click()
+        outcome = self.find("#replayed.good, #replayed.bad").text
+        self.link.round_trip = 0
+        self.assertEqual(self.n1.actors.Ask(actor_pb2.Call(actor="job:a", message="runs")).json, "2")
+        self.assertIn("may have been made", outcome)
 
     def test_an_actor_that_is_not_durable_is_called(self) -> None:
         python_worker.start(self, self.n1, '@worker.actor("echo")\nclass Echo:\n  def Add(self, ctx, it): return it')

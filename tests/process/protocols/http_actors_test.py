@@ -77,6 +77,15 @@ class CallTest(node.NodeTest):
         self.assert_error((409, "DUPLICATE", "NOT_DELIVERED"), ADD, '{"n": 2}', Idempotency_Key="k")
         self.assertEqual(self.value(), 1)
 
+    def test_a_write_with_a_request_id_is_not_run_again(self):
+        self.assertEqual(self.post(ADD, ONE, Troupe_Request_Id="a"), (200, {"value": "1"}))
+        for path, body in (ADD, ONE), ("/api/v1/virtual/delete?actor=counter:a", None):
+            self.assertEqual(self.post(path, body, Troupe_Request_Id="a")[0], 502)
+        self.assertEqual(self.n1.http("/api/v1/status", Troupe_Request_Id="a")[0], 200)
+        for wrong in "", "b" * 65:
+            self.assertEqual(self.post(ADD, ONE, Troupe_Request_Id=wrong)[0], 400)
+        self.assertEqual(self.post(ADD, ONE, Troupe_Request_Id="b" * 64), (200, {"value": "2"}))
+
     def test_bad_input_is_not_delivered(self):
         malformed = (400, "MALFORMED", "NOT_DELIVERED")
         for query in ("tel=true", "tell", "tell=1", "tell=true&tell=false", "timeout=0", "timeout=soon"):

@@ -3,7 +3,11 @@
 // A key's state has its `value` and `version`, and perhaps a `lease`, or an `end` by this browser's clock. It is null for
 // a key that does not exist.
 import {inUrl, sameBytes} from './bytes.js';
+import {number} from './dom.js';
 import {isInDoubt, request} from './request.js';
+
+// The node refuses a larger body before it looks at the route, so its error names only the limit of a request.
+const MAX_VALUE_BYTES = 2 ** 20;
 
 // A key in the path itself would not do: browsers take .. out of it.
 const pathOf = (key) => `/v1/kv/?key=${inUrl(key)}`;
@@ -35,6 +39,9 @@ async function put(key, base, value, ttl) {
 // HTTP writes have no request ID, so a retry recognizes an earlier attempt by its value. `doubts` collects the attempts
 // that may have been applied, and the caller passes it again with each retry.
 export async function saveKey(key, base, value, ttl, doubts) {
+  if (value.length > MAX_VALUE_BYTES) {
+    throw new Error(`The value has ${number(value.length)} bytes, and the limit is ${number(MAX_VALUE_BYTES)} (1 MiB). Nothing was written.`);
+  }
   const attempt = {key, value, ttl};
   let state;
   try {

@@ -268,6 +268,19 @@ class DraftTest(SharedDrafts, DirectCase):
         self.find("#save").click()
         self.assert_saved("old one two three", writes=3)
 
+    def test_a_value_that_is_too_large_is_refused_with_its_limit_and_stays_a_draft(self) -> None:
+        almost_full = ("x" * 1023 + "\n") * 1023 + "x" * 1023
+        self.put("app/a", almost_full)
+        self.open("keys/app/?key=app/a")
+        self.find("#value").send_keys(Keys.CONTROL, Keys.END, Keys.NULL, "ä")
+        self.find("#save").click()
+        self.assertIn("value has 1,048,577 bytes, and the limit is 1,048,576", self.find("#result.bad").text)
+        self.assertTrue(self.browser.execute_script(ASKS_BEFORE_UNLOAD))
+        self.find("#value").send_keys(Keys.CONTROL, Keys.END, Keys.NULL, Keys.BACKSPACE, "a")
+        self.find("#save").click()
+        self.find("#result", "Saved as version")
+        self.assertTrue(self.get("app/a")[0] == almost_full + "a")
+
     def test_the_draft_of_a_deleted_key_can_be_saved(self) -> None:
         self.edit(" mine")
         self.n1.kv.Delete(kv_pb2.DeleteRequest(key=b"app/a"))

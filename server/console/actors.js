@@ -1,16 +1,12 @@
 // The Runtime view, with each node's supervision tree: who waits for what, who has failed, and why.
-import {counted, field, h, number, quiet, searchForm, show} from './dom.js';
+import {counted, field, h, mono, number, quiet, searchForm, section, show} from './dom.js';
 import {PACE, loader} from './load.js';
 import {api} from './request.js';
-
-function label(actor) {
-  return actor.name || `${actor.type} #${actor.id}`;
-}
 
 function line(actor) {
   const waiting = actor.mailbox_depth;
   return h('span', {class: 'actor'},
-    h('span', {class: 'mono'}, label(actor)),
+    mono(actor.name || `${actor.type} #${actor.id}`),
     actor.state !== 'ACTOR_STATE_RUNNING' && h('span', {class: 'warn'}, actor.state.replace('ACTOR_STATE_', '').toLowerCase()),
     h('meter', {min: 0, max: Math.max(1, actor.mailbox_capacity), value: waiting, high: actor.mailbox_capacity / 2,
       title: `Mailbox: ${waiting} of ${actor.mailbox_capacity} messages`, 'aria-label': `${counted(waiting, 'message', 'messages')} queued`}),
@@ -49,7 +45,7 @@ export function actors(place) {
     tree = read;
     const wanted = search.value.trim().toLowerCase();
     show(trees, tree && [tree.nodes.map((node) => nodeTree(node, wanted)),
-      tree.unreachable_nodes.map((node) => h('section', null, h('h2', null, node), h('p', {class: 'bad'}, 'unreachable'))),
+      tree.unreachable_nodes.map((node) => section(null, node, h('p', {class: 'bad'}, 'unreachable'))),
       tree.truncated && quiet('The list is truncated. Use troupe tree to see all actors.')]);
   };
   search.oninput = () => {
@@ -57,7 +53,7 @@ export function actors(place) {
     trees.replaceChildren();
     draw(tree);
   };
-  place.append(h('section', null, h('h2', null, 'Runtime'),
+  place.append(section(null, 'Runtime',
     quiet('The actors that each node is made of, and the named actors of C++ applications. Virtual actors are under ',
       h('a', {href: '#virtual'}, 'Actors'), '.'),
     searchForm('Filter by name, type or failure', search, () => {}), loader(PACE, () => api('tree'), draw, place).element), trees);

@@ -38,6 +38,9 @@ export function escaped(bytes) {
   return out;
 }
 
+// For the keys and names in the node's JSON.
+export const escapedBase64 = (base64) => escaped(fromBase64(base64));
+
 // Reads what `escaped` writes. Throws a sentence if that cannot be read.
 export function unescaped(text) {
   const encoder = new TextEncoder();

@@ -1,6 +1,6 @@
 // A form that asks or tells one actor, through POST /v1/actors.
 import {act} from './action.js';
-import {button, field, h, href, millis, show, statusLine} from './dom.js';
+import {button, field, form, h, href, millis, section, show, statusLine, submit} from './dom.js';
 import {guardDraft, mayDiscard} from './draft.js';
 import {STORED_PACE, loader} from './load.js';
 import {isInDoubt, randomHex, request} from './request.js';
@@ -82,15 +82,12 @@ export function callForm(actor, traced, readMessages) {
     }));
   }
 
-  const onsubmit = (event) => {
-    event.preventDefault();
-    act(outcome, {subject: actor, doing: 'Sending…'}, () => call(event.submitter?.id === 'tell'));
-  };
-  const element = h('section', {id: 'call'}, h('h2', null, 'Call'), loader(STORED_PACE, readMessages, offer).element,
-    h('form', {onsubmit}, h('label', null, 'Message', message), h('label', null, 'Idempotency key (optional)', key),
+  const send = (submitter) => act(outcome, {subject: actor, doing: 'Sending…'}, () => call(submitter?.id === 'tell'));
+  const element = section('call', 'Call', loader(STORED_PACE, readMessages, offer).element,
+    form(null, send, h('label', null, 'Message', message), h('label', null, 'Idempotency key (optional)', key),
       h('label', {class: 'whole'}, 'Argument as JSON (optional)', argument),
-      h('button', {type: 'submit', class: 'main', id: 'ask', title: 'Wait for the reply'}, 'Ask'),
-      h('button', {type: 'submit', id: 'tell', title: 'Only put the message into the mailbox'}, 'Tell')),
+      submit('Ask', {class: 'main', id: 'ask', title: 'Wait for the reply'}),
+      submit('Tell', {id: 'tell', title: 'Only put the message into the mailbox'})),
     outcome, reply);
   guardDraft(element, () => actor, () => argument.value !== '' && argument.value !== spent);
   return element;

@@ -56,9 +56,19 @@ export function show(place, ...elements) {
   patch(place, next);
 }
 
+// As `show`, but hides the place while `content` is a false value.
+export function showOrHide(place, content) {
+  place.hidden = !content;
+  show(place, content);
+}
+
+// `id` may be null.
+export const section = (id, title, ...content) => h('section', {id}, h('h2', null, title), content);
+
 // A table of rows, each an array of cells. A heading that begins with # is that of numbers. On a narrow screen, each row
-// of a table with many columns becomes a block with labels.
-export function table(headings, rows) {
+// of a table with many columns becomes a block with labels. If there are no rows, `whenEmpty` is said instead.
+export function table(headings, rows, whenEmpty) {
+  if (rows.length === 0 && whenEmpty) return quiet(whenEmpty);
   const names = headings.map((heading) => heading.replace('#', ''));
   const kind = (i) => headings[i].startsWith('#') && 'number';
   return h('div', {class: 'wide'}, h('table', {class: headings.length > 3 && 'stacks'},
@@ -90,20 +100,31 @@ export const link = (page, argument, text = argument) => h('a', {class: 'mono', 
 export const heading = (...parts) => h('div', {class: 'heading'},
   parts.slice(0, -1).map((part) => [part, h('span', {'aria-hidden': 'true'}, '›')]), h('h2', {class: 'mono'}, named(parts.at(-1))));
 
-// A form that leads to another address. `address` makes that of the field's text and the button, or returns nothing.
-export function searchForm(label, input, address, ...buttons) {
+// Instead of leaving the page, this form calls `submitted` with the button that was used.
+export function form(attributes, submitted, ...content) {
   const onsubmit = (event) => {
     event.preventDefault();
-    const target = address(input.value, event.submitter);
+    submitted(event.submitter);
+  };
+  return h('form', {...attributes, onsubmit}, content);
+}
+
+// A form that leads to another address. `address` makes that of the field's text and the button, or returns nothing.
+export function searchForm(label, input, address, ...buttons) {
+  const go = (submitter) => {
+    const target = address(input.value, submitter);
     if (target) location.hash = target;
   };
-  return h('form', {role: 'search', class: 'filter', onsubmit}, h('label', null, label, input), buttons);
+  return form({role: 'search', class: 'filter'}, go, h('label', null, label, input), buttons);
 }
 export const submit = (text, attributes) => h('button', {type: 'submit', ...attributes}, text);
 
 // The line below a page of rows. `targets` maps the text of each link to its address, or to a false value for no link.
 export const pager = (summary, targets) => h('p', {class: 'bar pager'}, h('span', {class: 'quiet'}, summary),
   Object.entries(targets).map(([text, address]) => Boolean(address) && h('a', {href: address}, text)));
+// For a listing that is read with page tokens. `addressOf` takes the parameters that select a page.
+export const tokenPager = (summary, token, next, addressOf) =>
+  pager(summary, {'First page': token && addressOf({}), 'Next page': next && addressOf({page: next})});
 
 // A line for the outcome of an action, which `tell` fills.
 export const statusLine = (id) => h('p', {class: 'answer', id, role: 'status'});

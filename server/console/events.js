@@ -1,5 +1,5 @@
 // What has happened, the latest first. Routine events that follow each other are folded into one row.
-import {button, counted, dateTime, h, quiet, show, table, unreachable} from './dom.js';
+import {button, counted, dateTime, h, section, show, table, unreachable} from './dom.js';
 import {idOf, store} from './store.js';
 
 const SHOWN = 300;
@@ -50,37 +50,34 @@ function runsOf(list) {
 }
 
 // A run is known by its oldest event, since it grows at the other end.
-function runRows(run, opened) {
+function runRows(run, opened, toggle) {
   if (!isRoutine(run[0])) return run.map(eventRow);
   const id = idOf(run.at(-1));
   const counts = Object.entries(ROUTINE).map(([kind, words]) => [run.filter((event) => event.kind === kind).length, ...words]);
   const fold = button(counts.filter(([count]) => count > 0).map((each) => counted(...each)).join(', '),
-    {class: 'fold', 'data-run': id, 'aria-expanded': String(opened.has(id))});
+    {class: 'fold', 'aria-expanded': String(opened.has(id)), onclick: () => toggle(id)});
   return [[dateTime(Date.parse(run[0].time)), [...new Set(run.map(({node}) => node))].sort().join(', '), '', fold],
     ...(opened.has(id) ? run.slice(0, SHOWN).map(eventRow) : [])];
 }
 
 export function events(place) {
-  const kind = h('select', {id: 'kind'}, h('option', {value: ''}, 'all events'),
+  const kind = h('select', {id: 'kind', onchange: draw}, h('option', {value: ''}, 'all events'),
     ['membership', ...new Set(Object.values(KINDS))].map((name) => h('option', null, name)));
   const list = h('div');
-  place.append(h('section', null, h('h2', null, 'Events'),
-    h('form', {class: 'filter', onsubmit: (event) => event.preventDefault()}, h('label', null, 'Show', kind)), list));
+  place.append(section(null, 'Events', h('form', {class: 'filter'}, h('label', null, 'Show', kind)), list));
   const opened = new Set();
   const isChosen = (event) => (kind.value === 'membership' ? isMembership(event) : KINDS[event.kind] === kind.value);
-  const draw = () => {
+  function draw() {
     const latest = store.events.toReversed();
     const rows = kind.value ? latest.filter(isChosen).slice(0, SHOWN).map(eventRow)
-      : runsOf(latest).slice(0, SHOWN).flatMap((run) => runRows(run, opened));
-    show(list, rows.length > 0 ? table(['Time', 'Node', 'Subject', 'Event'], rows) : quiet('No such events.'),
+      : runsOf(latest).slice(0, SHOWN).flatMap((run) => runRows(run, opened, toggle));
+    show(list, table(['Time', 'Node', 'Subject', 'Event'], rows, 'No such events.'),
       unreachable(store.nodes?.nodes.filter(({error}) => error).map(({name}) => name) ?? []));
-  };
-  kind.addEventListener('change', draw);
-  list.addEventListener('click', ({target: {dataset: {run}}}) => {
-    if (!run) return;
+  }
+  function toggle(run) {
     if (!opened.delete(run)) opened.add(run);
     draw();
-  });
+  }
   return (topic) => {
     if (topic === undefined || topic === 'events') draw();
   };

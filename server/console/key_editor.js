@@ -1,7 +1,7 @@
 // The form that edits, creates or deletes one key. It never changes what the user has typed.
 import {act} from './action.js';
 import {escaped, sameBytes, unescaped} from './bytes.js';
-import {button, code, dateTime, field, h, parsePeriod, quiet, show, statusLine, tell} from './dom.js';
+import {button, code, dateTime, field, form, h, parsePeriod, quiet, show, statusLine, submit, tell} from './dom.js';
 import {guardDraft} from './draft.js';
 import {deleteKey, readKey, saveKey} from './stored_key.js';
 import {valueBar, valueBlock} from './value.js';
@@ -41,7 +41,7 @@ export function keyEditor(key, base, {created, deleted, reload}) {
     name.readOnly = base !== null;
     ttl.placeholder = base?.end ? 'unchanged' : 'none';
     ttl.parentElement.hidden = Boolean(base?.lease);
-    show(buttons, h('button', {type: 'submit', class: 'main', id: 'save'}, 'Save'),
+    show(buttons, submit('Save', {class: 'main', id: 'save'}),
       base && button('Delete…', {class: 'danger', id: 'delete', onclick: remove}));
     show(details, base ? valueBar(base.value, 'value.bin', [facts(base)]) : quiet('The key is created only if it does not exist.'));
   }
@@ -104,12 +104,8 @@ export function keyEditor(key, base, {created, deleted, reload}) {
     if (outdated.firstChild?.data !== text) tell(outdated, text, 'warn', type === 'PUT' ? button('Load the new value', {onclick: () => reload(key)}) : '');
   }
 
-  const onsubmit = (event) => {
-    event.preventDefault();
-    save(base);
-  };
   const element = h('section', null, title,
-    h('form', {onsubmit}, h('label', null, 'Key', name), h('label', {class: 'narrow'}, 'TTL', ttl), value.labels, buttons),
+    form(null, () => save(base), h('label', null, 'Key', name), h('label', {class: 'narrow'}, 'TTL', ttl), value.labels, buttons),
     result, outdated, conflict, details);
   guardDraft(element, () => name.value, isUnsaved);
   draw();

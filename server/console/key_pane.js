@@ -1,6 +1,6 @@
 // The place beside the list of keys, which holds the editor of one key at a time.
 import {escaped} from './bytes.js';
-import {code, h} from './dom.js';
+import {code, h, section} from './dom.js';
 import {forgetDrafts, mayDiscard} from './draft.js';
 import {keyEditor} from './key_editor.js';
 import {loader} from './load.js';
@@ -35,7 +35,7 @@ export function keyPane(putInAddress) {
     if (key === null) return replace(null);
     const read = async () => (await readKey(key)) ?? Promise.reject(new Error('This key does not exist'));
     const loading = loader(0, read, (state) => void (state && element.contains(loading.element) && edit(key, state)));
-    replace(key, h('section', null, h('h2', null, code(escaped(key))), loading.element));
+    replace(key, section(null, code(escaped(key)), loading.element));
     await loading.refresh();
     if (!editor) element.scrollIntoView({block: 'nearest'});
   }

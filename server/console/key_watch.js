@@ -1,6 +1,7 @@
 // Follows the changes of the keys with a prefix, through /api/v1/watch. It uses fetch, since an EventSource does not
 // tell why it was refused.
 import {inUrl} from './bytes.js';
+import {delay} from './load.js';
 
 const RETRY = 3000;
 // The node sends something every 5 s.
@@ -8,8 +9,6 @@ const SILENCE = 15_000;
 // Beyond this many events in a second the stream is closed for a while, and the page polls instead.
 const MAX_EVENTS = 1000;
 const POLLS_WHILE_BUSY = 5;
-
-const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 // Yields the name and the data of each server-sent event. `heard` is called whenever bytes arrive.
 async function* eventsIn(response, heard) {

@@ -1,14 +1,13 @@
 // Browses the keys as folders. The page's argument is the prefix that is shown, and its parameter `key` is the key
 // that is open. Both have the escapes of bytes.js.
-import {escaped, fromBase64, inUrl, unescaped} from './bytes.js';
-import {button, counted, field, h, href, link, named, quiet, searchForm, span, submit} from './dom.js';
+import {escaped, escapedBase64, fromBase64, inUrl, unescaped} from './bytes.js';
+import {button, counted, field, h, href, link, named, quiet, searchForm, section, span, submit} from './dom.js';
 import {keyPane} from './key_pane.js';
 import {liveSwitch} from './live_switch.js';
 import {STORED_PACE, loader} from './load.js';
 import {ask} from './request.js';
 import {isGrantOfName} from './session.js';
 
-const REFRESH = 400;
 const DELIMITERS = [['/:', '/ and :'], ['/', '/'], [':', ':'], ['', 'none']];
 
 // Reads `pages` pages of a folder. Each item has its `key`, and an `id` that sorts as the key's bytes do.
@@ -43,7 +42,7 @@ function countOf({prefix, items, more}) {
 
 // The grant of a name, such as "app", does not allow listing "app", which would include "apple".
 function folderOfGrant(base64) {
-  const text = escaped(fromBase64(base64));
+  const text = escapedBase64(base64);
   return isGrantOfName(atob(base64)) ? `${text}/` : text.replace(/\*$/, '');
 }
 
@@ -61,13 +60,13 @@ export function keys(place, {permissions}) {
   const prefix = field('prefix');
   const delimiters = h('select', {id: 'delimiters', onchange: () => start(wanted)}, DELIMITERS.map(([value, text]) => h('option', {value}, text)));
   const pane = keyPane(putInAddress);
-  const live = liveSwitch({change: onChange, reload: refreshSoon});
   let wanted = '';  // the prefix, with escapes
   let pages = 1;
   const list = loader(STORED_PACE, async () => readFolder(unescaped(wanted), delimiters.value, pages), draw);
+  const live = liveSwitch({change: onChange, reload: list.refreshSoon});
 
   const search = (text) => (location.hash === href('keys', text) ? start(text) : href('keys', text));
-  place.append(h('section', null, h('h2', null, 'Keys'),
+  place.append(section(null, 'Keys',
     searchForm('Key prefix', prefix, search, h('label', {class: 'narrow'}, 'Folders end at', delimiters), submit('Search', {class: 'main'}),
       button('New key', {id: 'new', onclick: () => pane.create(bytesOrNull(wanted) ?? new Uint8Array())})),
     granted.length > 0 && h('p', {class: 'quiet', id: 'granted'}, 'You may read the keys that begin with ',
@@ -108,21 +107,9 @@ export function keys(place, {permissions}) {
     list.restart();
   }
 
-  // However many keys change, there is one listing at a time, and a pause before each.
-  let listings = Promise.resolve();
-  let queued = false;
-  function refreshSoon() {
-    if (queued) return;
-    queued = true;
-    listings = listings.then(() => new Promise((resolve) => setTimeout(resolve, REFRESH))).then(() => {
-      queued = false;
-      return list.refresh();
-    });
-  }
-
   function onChange(event) {
     pane.noteChange(fromBase64(event.key), event);
-    refreshSoon();
+    list.refreshSoon();
   }
 
   return (topic, argument, query) => {

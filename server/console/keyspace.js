@@ -1,7 +1,7 @@
 // One etcd keyspace, read-only: a `page` of the keys with a `prefix`, or a single `key`. Keys and prefixes have the
 // escapes of bytes.js.
-import {escaped, fromBase64, inUrl, unescaped} from './bytes.js';
-import {counted, field, figures, h, href, link, mono, named, number, pager, searchForm, submit, table} from './dom.js';
+import {escapedBase64, fromBase64, inUrl, unescaped} from './bytes.js';
+import {counted, field, figures, h, href, link, mono, named, number, searchForm, submit, table, tokenPager} from './dom.js';
 import {dataSection} from './load.js';
 import {ask, readFilledPage} from './request.js';
 import {valueBlock} from './value.js';
@@ -10,7 +10,7 @@ import {valueBlock} from './value.js';
 const leaseOf = ({lease}) => lease !== '0' && mono(BigInt(lease).toString(16));
 
 function keyRow(name, item) {
-  const key = escaped(fromBase64(item.key));
+  const key = escapedBase64(item.key);
   return [
     h('a', {class: 'mono', href: href('keyspace', name, {key})}, named(key)),
     number(item.version),
@@ -25,10 +25,8 @@ async function keyPage(name, prefix, token) {
   const {kvs, next_page_token: next} = await readFilledPage(read, 'kvs', token);
   return [
     kvs.length > 0 && table(['Key', '#Version', '#Mod revision', 'Lease'], kvs.map((item) => keyRow(name, item))),
-    pager(counted(kvs.length, 'key', 'keys') + (token || next ? ' on this page' : ''), {
-      'First page': token && href('keyspace', name, {prefix}),
-      'Next page': next && href('keyspace', name, {prefix, page: next}),
-    }),
+    tokenPager(counted(kvs.length, 'key', 'keys') + (token || next ? ' on this page' : ''), token, next,
+      (page) => href('keyspace', name, {prefix, ...page})),
   ];
 }
 

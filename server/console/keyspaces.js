@@ -1,5 +1,5 @@
 // The keyspaces of etcd's API. keyspace.js shows the keys of one.
-import {bytesInUnitsOf, h, link, number, period, quiet, table} from './dom.js';
+import {bytesInUnitsOf, h, link, number, period, quiet, section, table} from './dom.js';
 import {STORED_PACE, listing} from './load.js';
 import {api} from './request.js';
 import {canMonitor} from './session.js';
@@ -13,14 +13,13 @@ const row = ({name, state, shard, revision, leases, bytes: size, settings}) => [
 
 const keyspaceListing = () => listing('etcd-keyspaces', 'etcd keyspaces', STORED_PACE, async (limit) => {
   const all = (await api('keyspaces')).keyspaces;
-  return {more: all.length > limit, content: all.length > 0
-    ? table(['Keyspace', 'State', '#Shard', '#Revision', '#Leases', '#Size', '#Quota', '#History'], all.slice(0, limit).map(row))
-    : quiet('No keyspaces. Start the nodes with --etcd-listen, and write a key with an etcd client.')};
+  return {more: all.length > limit, content: table(['Keyspace', 'State', '#Shard', '#Revision', '#Leases', '#Size', '#Quota', '#History'],
+    all.slice(0, limit).map(row), 'No keyspaces. Start the nodes with --etcd-listen, and write a key with an etcd client.')};
 }, quiet('Their keys are separate from the native keys. Change them with etcdctl.'));
 
 export function keyspaces(place, user) {
   if (canMonitor(user)) return place.append(keyspaceListing().element);
-  place.append(h('section', null, h('h2', null, 'etcd keyspaces'),
+  place.append(section(null, 'etcd keyspaces',
     user.keyspace && h('p', null, 'You may read the keyspace ', link('keyspace', user.keyspace.name), '.'),
     quiet('Listing all keyspaces needs the monitor permission.')));
 }

@@ -1,7 +1,7 @@
 // The indicator and the button of the key browser's live updates. It watches only on request, and while the page can
 // be seen.
 import {sameBytes} from './bytes.js';
-import {h} from './dom.js';
+import {button, h} from './dom.js';
 import {watchKeys} from './key_watch.js';
 
 const LABELS = {
@@ -16,9 +16,8 @@ const COST = 'A watch makes the shards record their changes, which slows writes 
 // Returns the element, and `follow`, which takes the prefix to watch, or null. `listener` is as for watchKeys.
 export function liveSwitch(listener) {
   const label = h('span', {id: 'live-state'});
-  const button = h('button', {type: 'button', id: 'live-toggle'});
-  const cost = h('span', {class: 'quiet'}, COST);
-  const element = h('p', {id: 'live', hidden: true}, button, label, cost);
+  const toggle = button('', {id: 'live-toggle'});
+  const element = h('p', {id: 'live', hidden: true}, toggle, label, h('span', {class: 'quiet'}, COST));
   let paused = true;
   let prefix = null;
   let stop = () => {};
@@ -27,7 +26,7 @@ export function liveSwitch(listener) {
     element.hidden = !(name in LABELS);
     element.dataset.state = name;
     label.textContent = LABELS[name] ?? '';
-    button.textContent = paused ? 'Watch for changes' : 'Stop watching';
+    toggle.textContent = paused ? 'Watch for changes' : 'Stop watching';
   }
   function restart() {
     stop();
@@ -35,7 +34,7 @@ export function liveSwitch(listener) {
     state(paused ? 'paused' : 'connecting');
     if (!paused) stop = watchKeys(prefix, {...listener, state});
   }
-  button.addEventListener('click', () => {
+  toggle.addEventListener('click', () => {
     paused = !paused;
     restart();
   });

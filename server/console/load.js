@@ -2,7 +2,7 @@
 //
 // A page puts loaders into its place, and console.js refreshes them whenever it shows the page. If a later read fails, a
 // loader keeps its content, greys it, says from when it is, and tries again.
-import {button, clock, h, heading, show, tell} from './dom.js';
+import {button, clock, h, heading, section, show, tell} from './dom.js';
 
 export const PACE = 2000;
 // For what reads every shard.
@@ -11,6 +11,9 @@ export const ROWS = 50;
 // Data counts as stale when its replacement is overdue by this time.
 export const LATE = 5000;
 const TYPING_PAUSE = 250;
+const CHANGES_PAUSE = 400;
+
+export const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 const refreshers = new WeakMap();
 export const refreshIn = (place) => place.querySelectorAll('.loader').forEach((element) => refreshers.get(element)());
@@ -21,6 +24,7 @@ const mayPass = ({unanswered, status}) => unanswered || status === 429 || status
 // Calls `read` every `pace` milliseconds while the element is in the document. With a `pace` of 0, it reads only when it
 // is refreshed. `draw` makes the content of a result, and gets undefined when there is none. It may also draw elsewhere
 // within `covers`. `refresh` reads at once, and `restart` first drops the content, which suits another query.
+// `refreshSoon` is for a stream of changes: however many there are, it makes one read at a time, with a pause before each.
 export function loader(pace, read, draw = (content) => content, covers = null) {
   const note = h('p', {role: 'status'});
   const body = h('div');
@@ -65,8 +69,18 @@ export function loader(pace, read, draw = (content) => content, covers = null) {
     say('', '');
     return refresh();
   }
+  let queue = Promise.resolve();
+  let queued = false;
+  function refreshSoon() {
+    if (queued) return;
+    queued = true;
+    queue = queue.then(() => delay(CHANGES_PAUSE)).then(() => {
+      queued = false;
+      return refresh();
+    });
+  }
   refreshers.set(element, pace === 0 ? restart : refresh);
-  return {element, refresh, restart};
+  return {element, refresh, refreshSoon, restart};
 }
 
 // A section with a title, then `tools`, then the content. `read` takes a number of rows, and resolves with the `content`
@@ -83,7 +97,7 @@ export function listing(id, title, pace, read, ...tools) {
     clearTimeout(typing);
     typing = setTimeout(rows.restart, TYPING_PAUSE);
   };
-  return {restartSoon, element: h('section', {id}, h('h2', null, title), tools, rows.element)};
+  return {restartSoon, element: section(id, title, tools, rows.element)};
 }
 
 // A section with users' data, which is read only when it is shown and on request: a response can have megabytes, and a

@@ -1,5 +1,5 @@
 // The nodes as they see each other.
-import {clock, h, show, span, svg, table} from './dom.js';
+import {clock, h, section, show, span, svg, table} from './dom.js';
 import {isMembership} from './events.js';
 import {store} from './store.js';
 
@@ -22,14 +22,12 @@ function memberRow(member, node) {
 
 function roundTrips(nodes) {
   const names = nodes.map((node) => node.name);
-  const time = (from, to) => from.round_trips?.find((trip) => trip.to === to)?.ms;
-  return table(['From', ...names.map((name) => `#To ${name}`)], nodes.map((node) => [
-    h('strong', null, node.name),
-    ...names.map((to) => {
-      const ms = time(node, to);
-      return ms === undefined ? '–' : `${ms.toFixed(2)} ms`;
-    }),
-  ]));
+  function time(from, to) {
+    const trip = from.round_trips?.find((each) => each.to === to);
+    return trip ? `${trip.ms.toFixed(2)} ms` : '–';
+  }
+  return table(['From', ...names.map((name) => `#To ${name}`)],
+    nodes.map((node) => [h('strong', null, node.name), ...names.map((to) => time(node, to))]));
 }
 
 // The changes of the members, as the asked node has seen them. Only the other nodes can have seen its own outage.
@@ -76,25 +74,16 @@ function timeline(members, changes, width) {
   svg('text', {x: width, y: height - 4, 'text-anchor': 'end'}, 'now'));
 }
 
-export function members(place) {
-  const list = h('section');
-  const trips = h('section');
-  const times = h('section');
-  place.append(list, trips, times);
-  return () => {
-    const {members: known, nodes} = store;
-    if (known === null || nodes === null) return;
-    const node = (name) => nodes.nodes.find((each) => each.name === name);
-    show(list, h('h2', null, `Members, as seen by ${known.asked}`),
-      table(['Name', 'State', 'Address', 'Time in state', '#Generation', 'Version'],
-        known.members.map((member) => memberRow(member, node(member.name)))));
-    show(trips, h('h2', null, 'Round-trip time of the last probe'), roundTrips(nodes.nodes));
-    const changes = changesOf(known.asked);
-    const past = changes.slice(-12);
-    show(times, h('h2', null, 'Membership history'),
-      timeline(known.members, changes, Math.max(280, times.clientWidth - 34)),
-      past.length > 0
-        ? table(['Time', 'Seen by', 'Event'], past.reverse().map((event) => [clock(event.time), event.node, event.text]))
-        : h('p', {class: 'quiet'}, 'No membership events.'));
-  };
-}
+export const members = (place) => () => {
+  const {members: known, nodes} = store;
+  if (known === null || nodes === null) return;
+  const row = (member) => memberRow(member, nodes.nodes.find(({name}) => name === member.name));
+  const changes = changesOf(known.asked);
+  const latest = changes.slice(-12).reverse().map((event) => [clock(event.time), event.node, event.text]);
+  show(place,
+    section(null, `Members, as seen by ${known.asked}`,
+      table(['Name', 'State', 'Address', 'Time in state', '#Generation', 'Version'], known.members.map(row))),
+    section(null, 'Round-trip time of the last probe', roundTrips(nodes.nodes)),
+    section(null, 'Membership history', timeline(known.members, changes, Math.max(280, place.clientWidth - 36)),
+      table(['Time', 'Seen by', 'Event'], latest, 'No membership events.')));
+};

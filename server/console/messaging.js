@@ -1,7 +1,7 @@
 // Subscriptions, durable topics with their consumers' lag, worker pools and state pools. Their data needs other
 // permissions than these listings, and is on the pages of topic.js and state_pool.js.
-import {alarming, bytes, bytesInUnitsOf, counted, field, h, href, link, mono, number, quiet, searchForm, submit, table, unreachable} from
-  './dom.js';
+import {alarming, bytes, bytesInUnitsOf, counted, field, h, href, link, mono, number, quiet, searchForm, section, submit, table,
+  unreachable} from './dom.js';
 import {PACE, STORED_PACE, listing} from './load.js';
 import {api, readPages} from './request.js';
 import {canMonitor} from './session.js';
@@ -17,8 +17,7 @@ async function subscriptions(limit) {
     [mono(each.pattern), mono(each.group), mono(each.client), each.node, number(each.delivered), alarming(each.dropped, 'warn'),
       bytes(each.queued_bytes)]);
   return {more: found.subscriptions.length > limit, content: [
-    rows.length > 0 ? table(['Pattern', 'Queue group', 'Client', 'Node', '#Delivered', '#Dropped', '#Queued'], rows)
-      : quiet('No subscriptions.'),
+    table(['Pattern', 'Queue group', 'Client', 'Node', '#Delivered', '#Dropped', '#Queued'], rows, 'No subscriptions.'),
     rows.length < found.total && quiet(`${number(rows.length)} of ${number(found.total)} shown.`),
     unreachable(found.unreachable_nodes)]};
 }
@@ -38,8 +37,7 @@ function topicRows(topic) {
 async function topics(limit) {
   const {items, more} = await readPages('messaging/topics', 'topics', limit);
   const rows = items.sort(byName('topic')).flatMap(topicRows);
-  return {more, content: [
-    rows.length > 0 ? table(['Topic', '#Messages', '#Size', 'Retention', 'Consumer', '#Next', '#Lag', '#Lost'], rows) : quiet('No durable topics.')]};
+  return {more, content: table(['Topic', '#Messages', '#Size', 'Retention', 'Consumer', '#Next', '#Lag', '#Lost'], rows, 'No durable topics.')};
 }
 
 async function workerPools(limit) {
@@ -48,8 +46,7 @@ async function workerPools(limit) {
     [mono(each.pool), h('span', {class: each.workers === 0 && 'warn'}, number(each.workers)), number(each.size),
       number(each.running), number(each.queued), number(each.completed), alarming(each.redelivered, 'warn')]);
   return {more: found.pools.length > limit, content: [
-    rows.length > 0 ? table(['Pool', '#Workers', '#Size', '#Running', '#Queued', '#Completed', '#Redelivered'], rows)
-      : quiet('No worker pools.'),
+    table(['Pool', '#Workers', '#Size', '#Running', '#Queued', '#Completed', '#Redelivered'], rows, 'No worker pools.'),
     unreachable(found.unreachable_nodes)]};
 }
 
@@ -57,10 +54,10 @@ async function statePools(limit) {
   const {items, more} = await readPages('messaging/state_pools', 'pools', limit);
   const rows = items.sort(byName('pool')).map((each) =>
     [link('pool', each.pool), number(each.version), bytesInUnitsOf(each.quota_bytes, each.bytes), bytesInUnitsOf(each.quota_bytes)]);
-  return {more, content: [rows.length > 0 ? table(['Pool', '#Version', '#Size', '#Quota'], rows) : quiet('No state pools.')]};
+  return {more, content: table(['Pool', '#Version', '#Size', '#Quota'], rows, 'No state pools.')};
 }
 
-const openByName = (user) => h('section', {id: 'by-name'}, h('h2', null, 'Find a durable topic or a state pool'),
+const openByName = (user) => section('by-name', 'Find a durable topic or a state pool',
   !canMonitor(user) && quiet('Listing them needs the monitor permission.'),
   searchForm('Name', field('wanted', {required: true}), (name, {value: page}) => href(page, name.trim()),
     submit('Open topic', {value: 'topic'}), submit('Open state pool', {value: 'pool'})));

@@ -1,6 +1,6 @@
 // The cluster's health, the application's actor types, the load of the last hour, and what each node uses.
 import {COLORS, chart} from './chart.js';
-import {bytes, bytesInUnitsOf, figures, h, isBinary, millis, number, show, span, table} from './dom.js';
+import {bytes, bytesInUnitsOf, figures, h, isBinary, millis, number, section, show, span, table} from './dom.js';
 import {healthReport} from './health.js';
 import {PERIOD, curve, highest, mean, readHistory, sum} from './history.js';
 import {loader} from './load.js';
@@ -86,8 +86,8 @@ export function overview(place) {
     show(use, nodeCharts(nodes, chartWidth(use, 2)));
   }
   const history = loader(PERIOD, () => readHistory(knownNodes().filter(({error}) => !error).map(({name}) => name)), drawNodes, load);
-  place.append(top, typeListing('Application').element, h('section', null, h('h2', null, 'Load'), history.element, load),
-    h('section', {id: 'nodes'}, h('h2', null, 'Nodes'), nodeTable, use), h('section', null, h('h2', null, 'Store'), data));
+  place.append(top, typeListing('Application').element, section(null, 'Load', history.element, load),
+    section('nodes', 'Nodes', nodeTable, use), section(null, 'Store', data));
   return (topic) => {
     if (store.status !== null) {
       show(top, healthReport(store.status));

@@ -1,5 +1,5 @@
 // Where the replicas and leaders are, which moves remain, and what puts them at risk.
-import {bytes, bytesOrDash, counted, h, number, show, table} from './dom.js';
+import {bytes, bytesOrDash, counted, h, number, quiet, section, show, table} from './dom.js';
 import {store} from './store.js';
 
 const MAP_GROUP = 65535;
@@ -33,8 +33,7 @@ function summary(report) {
 }
 
 function settings(report) {
-  return h('p', {class: 'quiet'},
-    `Replication factor ${report.replication_factor}, cluster version ${report.cluster_version}. `,
+  return quiet(`Replication factor ${report.replication_factor}, cluster version ${report.cluster_version}. `,
     `${counted(report.shards, 'shard', 'shards')}, split ${report.auto_split ? 'automatically' : 'only on request'}. `,
     `The map group is on ${report.map_nodes.join(', ')}, `,
     report.map_leader ? `led by ${report.map_leader}.` : 'and has no leader.');
@@ -62,33 +61,23 @@ const moveRow = (move) => [shardName(move.shard), move.from || '–', move.to ||
 const waitRow = (wait) => [words(wait.work), wait.work === 'RESTORE' ? '–' : shardName(wait.shard), wait.node,
   bytesOrDash(wait.needed_bytes), h('span', {class: 'bad'}, bytesOrDash(wait.missing_bytes))];
 
-function spaceWaits(waits) {
-  const hidden = waits.length - WAITS_SHOWN;
-  return [h('h2', null, 'Waiting for disk space'),
-    h('p', {class: 'quiet'}, 'Free space on the node or enlarge its disk, add a node, or delete data. The work then resumes by itself.'),
-    table(['Work', 'Shard', 'Node', '#Needs', '#Lacks'], waits.slice(0, WAITS_SHOWN).map(waitRow)),
-    hidden > 0 && h('p', {class: 'quiet'}, `And ${number(hidden)} more.`)];
-}
+const andMore = (all, shown) => all.length > shown && quiet(`And ${number(all.length - shown)} more.`);
 
-export function placement(place) {
-  const top = h('section', {'aria-live': 'polite'});
-  const waits = h('section', {id: 'waits', hidden: true});
-  const nodes = h('section', {id: 'placed'});
-  const moves = h('section', {id: 'moves'});
-  place.append(top, waits, nodes, moves);
-  return () => {
-    const report = store.placement;
-    if (report === null) return;
-    show(top, summary(report), settings(report), warnings(report));
-    waits.hidden = report.space_waits.length === 0;
-    show(waits, spaceWaits(report.space_waits));
-    show(nodes, h('h2', null, 'Nodes'), table(
-      ['Node', 'Zone', 'State', '#Replicas', '#After moves', '#Leaders', '#Data', '#Spare', '#Reserved'],
-      report.nodes.filter((node) => words(node.state) !== 'removed').map(nodeRow)));
-    const hidden = report.moves.length - MOVES_SHOWN;
-    show(moves, h('h2', null, 'Moves'), report.moves.length === 0
-      ? h('p', {class: 'quiet'}, 'No replica needs to move.')
-      : table(['Shard', 'From', 'To', 'Reason', 'State', '#Size'], report.moves.slice(0, MOVES_SHOWN).map(moveRow)),
-    hidden > 0 && h('p', {class: 'quiet'}, `And ${number(hidden)} more.`));
-  };
-}
+const spaceWaits = (waits) => waits.length > 0 && section('waits', 'Waiting for disk space',
+  quiet('Free space on the node or enlarge its disk, add a node, or delete data. The work then resumes by itself.'),
+  table(['Work', 'Shard', 'Node', '#Needs', '#Lacks'], waits.slice(0, WAITS_SHOWN).map(waitRow)), andMore(waits, WAITS_SHOWN));
+
+const nodeList = (nodes) => section('placed', 'Nodes',
+  table(['Node', 'Zone', 'State', '#Replicas', '#After moves', '#Leaders', '#Data', '#Spare', '#Reserved'],
+    nodes.filter((node) => words(node.state) !== 'removed').map(nodeRow)));
+
+const moveList = (moves) => section('moves', 'Moves',
+  table(['Shard', 'From', 'To', 'Reason', 'State', '#Size'], moves.slice(0, MOVES_SHOWN).map(moveRow), 'No replica needs to move.'),
+  andMore(moves, MOVES_SHOWN));
+
+export const placement = (place) => () => {
+  const report = store.placement;
+  if (report === null) return;
+  show(place, h('section', {'aria-live': 'polite'}, summary(report), settings(report), warnings(report)),
+    spaceWaits(report.space_waits), nodeList(report.nodes), moveList(report.moves));
+};

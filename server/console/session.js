@@ -1,6 +1,6 @@
 // Who uses the console, and the return to the login page when the node no longer accepts them.
 import {hasDrafts} from './draft.js';
-import {LATE, UNREACHABLE, reportOutage} from './load.js';
+import {LATE, UNREACHABLE, delay, reportOutage} from './load.js';
 import {ask} from './request.js';
 
 const CHECK_INTERVAL = 2000;
@@ -13,12 +13,11 @@ const covers = (grant, name) => (isGrantOfName(grant) ? name === grant || name.s
 // `name` is an actor, or 'TYPE:' for all of a type.
 export const canManage = ({permissions}, name) => permissions.admin || (permissions.manage ?? []).some((each) => covers(each, name));
 
-const pause = () => new Promise((resolve) => setTimeout(resolve, CHECK_INTERVAL));
 const report = (text) => reportOutage('session', text);
 
 // Resolves with the user once the node answers.
 export async function identify(loginPage = '/login') {
-  for (;; await pause()) {
+  for (;; await delay(CHECK_INTERVAL)) {
     // Without the monitor permission, this request is the only sign that the node lives.
     const late = setTimeout(() => report(UNREACHABLE), 2 * LATE);
     try {
@@ -38,7 +37,7 @@ export async function identify(loginPage = '/login') {
 // Keeps checking, so that a revoked token or a changed role takes effect on an open page.
 export async function watch(user) {
   for (;;) {
-    await pause();
+    await delay(CHECK_INTERVAL);
     if (document.hidden) continue;
     const current = await identify(user.authenticated_by === 'token' ? '/login?ended' : '/login');
     if ((current.user !== user.user || canMonitor(current) !== canMonitor(user)) && !hasDrafts()) location.reload();

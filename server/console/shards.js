@@ -1,5 +1,5 @@
 // Which shard lives where, how much it does, and which copy is behind.
-import {bytes, bytesOrDash, counted, h, number, show, table} from './dom.js';
+import {bytes, bytesOrDash, counted, h, number, quiet, section, show, showOrHide, table} from './dom.js';
 import {store} from './store.js';
 
 const CELL = 16;
@@ -19,11 +19,8 @@ function heat(load, most) {
   return Math.min(4, 1 + Math.floor((4 * load) / most));
 }
 
-function loadOf(shard) {
-  const {reads, writes} = store.load.get(shard.id) ?? {reads: 0, writes: 0};
-  return reads + writes;
-}
-
+const ratesOf = (shard) => store.load.get(shard.id) ?? {reads: 0, writes: 0};
+const loadOf = (shard) => ratesOf(shard).reads + ratesOf(shard).writes;
 const runningMoves = (id) => (store.placement?.moves ?? []).filter((move) => move.active && move.shard === id);
 const underReplicated = () => store.placement?.under_replicated_shards ?? [];
 
@@ -69,14 +66,14 @@ function cell(shard, name, most, gone) {
 function largestShards(all) {
   const sized = all.filter((shard) => Number(shard.size_bytes) > 0).sort((a, b) => b.size_bytes - a.size_bytes);
   return sized.length > 0 && [h('h2', null, 'Largest shards'),
-    h('p', {class: 'quiet'}, 'The estimated disk space of one replica, and the part of it that is history for watches.'),
+    quiet('The estimated disk space of one replica, and the part of it that is history for watches.'),
     table(['Shard', '#Size', '#History'],
       sized.slice(0, LARGEST_SHOWN).map((shard) => [String(shard.id), bytesOrDash(shard.size_bytes), bytesOrDash(shard.history_bytes)]))];
 }
 
 function details(shard) {
   const slots = [shard.first_slot, shard.last_slot].map((slot) => slot.toString(16).padStart(4, '0')).join('–');
-  const load = store.load.get(shard.id) ?? {reads: 0, writes: 0};
+  const load = ratesOf(shard);
   return [
     h('h2', {id: 'shard'}, `Shard ${shard.id}`),
     h('p', null, shard.serving
@@ -110,23 +107,21 @@ function move(event, map) {
 }
 
 export function shards(place) {
-  const map = h('div', {id: 'heat'});
+  const map = h('div', {id: 'heat', onkeydown: (event) => move(event, map)});
   const about = h('section', {'aria-live': 'polite'});
   const largest = h('section', {id: 'largest'});
   const marks = ['● leader', '○ follower', 'stronger color: more requests', '? no leader', '× node unreachable',
     'thick border: lagging', 'dashed border: moving', 'red underline: under-replicated'];
-  place.append(h('section', null, h('h2', null, 'Replicas by node'),
-    h('p', {class: 'quiet'}, 'Each column is a shard and each row is a node. Select a cell for details.'),
+  place.append(section(null, 'Replicas by node',
+    quiet('Each column is a shard and each row is a node. Select a cell for details.'),
     map, h('ul', {class: 'marks'}, marks.map((mark) => h('li', null, mark)))), about, largest);
-  let update = () => {};
   map.addEventListener('click', (event) => {
     const button = event.target.closest('button.cell');
     if (!button) return;
     chosen = Number(button.dataset.shard);
     update();
   });
-  map.addEventListener('keydown', (event) => move(event, map));
-  update = () => {
+  function update() {
     const {shards: known, nodes} = store;
     if (known === null || nodes === null) return;
     const names = nodes.nodes.map((node) => node.name);
@@ -148,11 +143,8 @@ export function shards(place) {
     const stop = map.querySelector('button.cell:focus') ?? map.querySelector('button.cell');
     if (stop) stop.tabIndex = 0;
     const shard = known.shards.find((each) => each.id === chosen);
-    about.hidden = !shard;
-    if (shard) show(about, details(shard));
-    const sizes = largestShards(known.shards);
-    largest.hidden = !sizes;
-    show(largest, sizes);
-  };
+    showOrHide(about, shard && details(shard));
+    showOrHide(largest, largestShards(known.shards));
+  }
   return update;
 }

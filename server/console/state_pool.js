@@ -1,6 +1,6 @@
 // The value at a `path` of a state pool's document. An object's keys lead further down, so that every part of a document
 // can be reached, even if the whole is too large for one read.
-import {counted, h, href, named, number, pager, quiet} from './dom.js';
+import {counted, h, href, named, number, quiet, tokenPager} from './dom.js';
 import {dataSection} from './load.js';
 import {api, readFilledPage} from './request.js';
 import {jsonBlock} from './value.js';
@@ -8,7 +8,7 @@ import {jsonBlock} from './value.js';
 const KEYS = 100;
 
 const pathParameters = (path) => path.map((key) => ['path', key]);
-const addressOf = (pool, path, ...more) => href('pool', pool, [...pathParameters(path), ...more]);
+const addressOf = (pool, path, page = {}) => href('pool', pool, [...pathParameters(path), ...Object.entries(page)]);
 // The quotes make an empty or blank key visible.
 const labelOf = (pool, path) => (path.length === 0 ? pool : JSON.stringify(path.at(-1)));
 const linkTo = (pool, path) => h('a', {class: 'mono verbatim', href: addressOf(pool, path)}, named(labelOf(pool, path)));
@@ -21,10 +21,8 @@ async function keyList(pool, path, token) {
   return [
     h('h3', null, 'Keys'),
     h('ul', {class: 'entries'}, keys.sort().map((key) => h('li', null, linkTo(pool, [...path, key])))),
-    pager(token || next ? `${count} on this page. The pages are in no particular order.` : count, {
-      'First page': token && addressOf(pool, path),
-      'Next page': next && addressOf(pool, path, ['page', next]),
-    }),
+    tokenPager(token || next ? `${count} on this page. The pages are in no particular order.` : count, token, next,
+      (page) => addressOf(pool, path, page)),
   ];
 }
 

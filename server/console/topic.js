@@ -1,7 +1,7 @@
 // One durable topic: its consumers, feeds and a page of its messages, or the single one in `record`. The page begins at
 // `from`, or shows the newest messages. It reads by sequence number and as no consumer, so it moves no cursor.
 import {fromBase64} from './bytes.js';
-import {alarming, bytes, bytesInUnitsOf, counted, dateTime, field, figures, h, heading, href, link, mono, number, pager, period, quiet,
+import {alarming, bytes, bytesInUnitsOf, counted, dateTime, field, figures, h, heading, href, link, mono, number, pager, period,
   searchForm, submit, table} from './dom.js';
 import {larger, positionOf, sequenceAt} from './gaps.js';
 import {STORED_PACE, dataSection, listing, loader} from './load.js';
@@ -38,7 +38,6 @@ function parseSequence(text) {
 }
 
 function consumerTable(info, limit) {
-  if (info.consumers.length === 0) return quiet('No consumers.');
   const row = (consumer) => [
     mono(consumer.name),
     h('a', {href: href('topic', info.topic, {from: consumer.next})}, number(consumer.next)),
@@ -47,7 +46,7 @@ function consumerTable(info, limit) {
     number(consumer.rewinds),
   ];
   const slowest = info.consumers.sort(byCursor).slice(0, limit);
-  return table(['Consumer', '#Next', '#Lag', '#Lost', '#Rewinds'], slowest.map(row));
+  return table(['Consumer', '#Next', '#Lag', '#Lost', '#Rewinds'], slowest.map(row), 'No consumers.');
 }
 
 // All feeds are shown, since a topic has at most 100.

@@ -1,6 +1,6 @@
 // The recent traces, and the spans of one as a timeline. Nodes keep only their latest spans, in memory.
-import {alarming, counted, dateTime, field, h, heading, href, link, millis, mono, quiet, searchForm, submit, svg, table, unreachable} from
-  './dom.js';
+import {alarming, code, counted, dateTime, field, h, heading, href, link, millis, mono, quiet, searchForm, section, submit, svg, table,
+  unreachable} from './dom.js';
 import {PACE, STORED_PACE, listing, loader} from './load.js';
 import {api} from './request.js';
 
@@ -15,15 +15,14 @@ const recentTraces = () => listing('recent', 'Recent traces', STORED_PACE, async
   const row = ({first, end_unix_nanos: end, spans, failed_spans: failed, actor}) => [link('trace', first.trace_id, first.name),
     actor && mono(actor), dateTime(startOf(first) / 1_000_000n), millis(millisBetween(startOf(first), end)), spans, alarming(failed, 'bad')];
   return {more: found.traces.length > limit, content: [
-    found.traces.length > 0 ? table(['Request', 'Actor', 'Start', '#Duration', '#Spans', '#Failed'], found.traces.slice(0, limit).map(row))
-      : quiet('No traces. Call an actor from its page, send a ', h('code', null, 'traceparent'), ', or start the nodes with ',
-        h('code', null, '--trace-sample-ratio'), '.'),
+    table(['Request', 'Actor', 'Start', '#Duration', '#Spans', '#Failed'], found.traces.slice(0, limit).map(row),
+      ['No traces. Call an actor from its page, send a ', code('traceparent'), ', or start the nodes with ', code('--trace-sample-ratio'), '.']),
     unreachable(found.unreachable_nodes)]};
 });
 
 export function traces(place, {permissions}) {
   const address = (text) => href('trace', /[0-9a-f]{32}/.exec(text.toLowerCase())?.[0] ?? text);
-  place.append(h('section', null, h('h2', null, 'Find a trace'),
+  place.append(section(null, 'Find a trace',
     searchForm('A trace ID, or a traceparent', field('trace-id', {required: true}), address, submit('Open', {class: 'main'})),
     !permissions.admin && quiet('Spans name actors, so listing all traces needs the admin permission.')));
   if (permissions.admin) place.append(recentTraces().element);
@@ -40,9 +39,8 @@ function incompleteness(spans) {
 
 // Returns pairs of a span and its depth, each parent before its children. The spans come in the order of their start.
 function inTreeOrder(spans) {
-  const ids = new Set(spans.map((span) => span.span_id));
   const children = new Map(spans.map((span) => [span.span_id, []])).set('', []);
-  for (const span of spans) children.get(ids.has(span.parent_span_id) ? span.parent_span_id : '').push(span);
+  for (const span of spans) children.get(children.has(span.parent_span_id) ? span.parent_span_id : '').push(span);
   const ordered = [];
   const pending = children.get('').map((span) => [span, 0]).reverse();
   while (pending.length > 0) {

@@ -1,5 +1,5 @@
 // The application's actor types: who runs them, what waits for them, and what has failed. Looking activates nothing.
-import {alarming, field, h, href, link, number, quiet, searchForm, submit, table, unreachable} from './dom.js';
+import {alarming, field, h, href, link, number, searchForm, section, submit, table, unreachable} from './dom.js';
 import {PACE, listing} from './load.js';
 import {api} from './request.js';
 import {canMonitor} from './session.js';
@@ -34,8 +34,8 @@ export const typeListing = (title) => listing('types', title, PACE, async () => 
   const types = found.types.filter(({name}) => !RESERVED.includes(name)).sort((a, b) => isBuiltIn(a) - isBuiltIn(b));
   const row = (type) => [link('type', type.name), type.durable ? 'durable' : 'in memory', workerCount(type), number(type.active), ...troubles(type)];
   return {content: [
-    types.length > 0 ? table(['Actor type', 'State', '#Workers', '#Active', '#Backlog', '#Dead letters', '#Suspended'], types.map(row))
-      : quiet('No actor types yet. A type appears here when a worker or a node hosts it.'),
+    table(['Actor type', 'State', '#Workers', '#Active', '#Backlog', '#Dead letters', '#Suspended'], types.map(row),
+      'No actor types yet. A type appears here when a worker or a node hosts it.'),
     unreachable(found.unreachable_nodes)]};
 });
 
@@ -43,6 +43,6 @@ export function virtual(place, user) {
   // A pasted name often brings a space along, and a call to that name would create another actor.
   const address = (text) => href(text.includes(':') ? 'actor' : 'type', text.trim());
   if (canMonitor(user)) place.append(typeListing('Actor types').element);
-  place.append(h('section', null, h('h2', null, 'Find an actor'),
+  place.append(section(null, 'Find an actor',
     searchForm('A type, or TYPE:ID', field('wanted', {required: true}), address, submit('Open', {class: 'main'}))));
 }

@@ -252,6 +252,20 @@ class SharedDrafts(SharedCases):
         self.find("#save").click()
         self.assert_saved("old mine", writes=1)
 
+    def test_a_new_key_needs_a_name_and_takes_a_ttl(self) -> None:
+        self.put("app/a", "old")
+        self.open("keys/app/")
+        self.find("#new").click()
+        self.find("#key").send_keys(Keys.ENTER)
+        self.find("#result.bad", "name")
+        self.find("#key").send_keys("a", Keys.ENTER)
+        self.await_texts("#result", "This key already exists. Nothing was written.")
+        self.find("#key").send_keys("2")
+        self.find("#ttl").send_keys("1h30m", Keys.ENTER)
+        self.find("#result", "Saved as version")
+        ttls = {each.key: each.ttl_ms for each in self.n1.kv.List(kv_pb2.ListRequest()).entries}
+        self.assertEqual({key: round(ms / 600_000) for key, ms in ttls.items()}, {b"app/a": 0, b"app/a2": 9})
+
 
 class DraftTest(SharedDrafts, DirectCase):
     def test_a_draft_that_grew_after_a_lost_response_is_no_conflict(self) -> None:
@@ -330,20 +344,6 @@ class DraftTest(SharedDrafts, DirectCase):
         self.find("dialog button", "Cancel").click()
         self.assertEqual(self.get(key.key.decode())[1], key.version)
         self.assertIsNone(job.poll())
-
-    def test_a_new_key_needs_a_name_and_takes_a_ttl(self) -> None:
-        self.put("app/a", "old")
-        self.open("keys/app/")
-        self.find("#new").click()
-        self.find("#key").send_keys(Keys.ENTER)
-        self.find("#result.bad", "name")
-        self.find("#key").send_keys("a", Keys.ENTER)
-        self.await_texts("#result", "This key already exists. Nothing was written.")
-        self.find("#key").send_keys("2")
-        self.find("#ttl").send_keys("1h30m", Keys.ENTER)
-        self.find("#result", "Saved as version")
-        ttls = {each.key: each.ttl_ms for each in self.n1.kv.List(kv_pb2.ListRequest()).entries}
-        self.assertEqual({key: round(ms / 600_000) for key, ms in ttls.items()}, {b"app/a": 0, b"app/a2": 9})
 
     def test_a_saved_value_keeps_its_line_ends(self) -> None:
         self.put("windows", "größe\r\n")

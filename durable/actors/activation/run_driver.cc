@@ -157,6 +157,8 @@ std::optional<CallResult> RunDriver::Accept(const pb::OwnerCall& call) {
   *message.mutable_call() = PayloadOf(call.call());
   const bool was_running = machine_->running();
   const absl::StatusOr<bool> taken = Apply(message, /*was_stored=*/false);
+  // To the sender of a tell, "delivered" would mean that the message is stored.
+  if (!taken.ok() && call.kind() == pb::OwnerCall::TELL) return WithDelivery(taken.status(), CallError::NOT_DELIVERED);
   if (!taken.ok()) return taken.status();
   Save();
   if (!was_running && is_new() && !record_.commits().has_waiters()) {

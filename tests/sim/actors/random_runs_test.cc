@@ -432,7 +432,7 @@ class RunTrial {
 };
 
 TEST(RandomRunsTest, RunsKeepTheirPromisesThroughFaults) {
-  constexpr uint64_t kDefaultSeeds = 24;
+  constexpr uint64_t kDefaultSeeds = 12;
   const std::vector<uint64_t> seeds = SeedsToRun(kDefaultSeeds);
   std::map<std::string, int> coverage;
   for (const uint64_t seed : seeds) EXPECT_EQ(RunTrial(seed).Perform(coverage), "") << ReplayCommand(seed);

@@ -182,8 +182,8 @@ TEST_F(RunsTest, ARetrySendsTheFailedStepAgainUnderItsIdAndARewindUnderAnother) 
 
 TEST_F(RunsTest, ADeletionWithdrawsStepsAndChildrenAndLeavesNoRow) {
   Host();
-  StartRun("order:1", "4*big child:400*broken");
-  ASSERT_TRUE(cluster_.Eventually([&] { return runs_.attempts.size() > 500; }));
+  StartRun("order:1", "4*big child:40*broken");
+  ASSERT_TRUE(cluster_.Eventually([&] { return runs_.attempts.size() > 100; }));
   const std::string child = Get("order:1")->run().entries(4).child();
   EXPECT_EQ(Get(child)->run().parent(), "order:1");
   EXPECT_EQ(Delete("order:1").value(), true);
@@ -192,8 +192,22 @@ TEST_F(RunsTest, ADeletionWithdrawsStepsAndChildrenAndLeavesNoRow) {
   EXPECT_TRUE(absl::IsNotFound(Get("order:1").status()));
   // The child expires after an hour, and the heads go with their receipts.
   cluster_.ShiftWallClocks(absl::Hours(2));
-  EXPECT_TRUE(cluster_.Eventually([&] { return CountRows("h{") + CountRows("e{") == 0; }, absl::Minutes(5)));
+  for (int i = 0; i < 20 && CountRows("h{") > 0; ++i) cluster_.RunFor(absl::Seconds(15));
+  EXPECT_EQ(CountRows("h{") + CountRows("e{"), 0U);
   EXPECT_EQ(runs_.attempts.size(), attempts);
+}
+
+TEST_F(RunsTest, ADeletionWithdrawsMoreStepsThanOneCommitHolds) {
+  Stop(Host(kShop));
+  Host(kOrder);
+  StartRun("order:1", "400*ok");
+  ASSERT_TRUE(cluster_.Eventually([&] { return Get("order:1")->run().entries_size() == 400; }));
+  EXPECT_EQ(Delete("order:1").value(), true);
+  cluster_.RunFor(absl::Seconds(5));
+  EXPECT_EQ(CountRows("q{"), 0U);
+  Host(kShop);
+  cluster_.RunFor(absl::Seconds(2));
+  EXPECT_THAT(runs_.attempts, testing::IsEmpty());
 }
 
 TEST_F(RunsTest, ADirectAttemptMayTakeLongAndOutlastsAWithdrawal) {

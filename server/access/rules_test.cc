@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
@@ -92,7 +93,7 @@ constexpr ReviewedRule kReviewedRules[] = {
     {"GET /api/v1/", allow::kGranted, "keys folders watch"},
     {"GET /api/v1/", allow::kOwner, "leases lease locks"},
     {"GET /api/v1/", allow::kAdmin, "traces"},
-    {"GET /api/v1/virtual/", allow::kGranted, "actors describe status events dead_letters run *"},
+    {"GET /api/v1/virtual/", allow::kGranted, "actors describe status events dead_letters run runs *"},
     {"POST /api/v1/virtual/", allow::kGrantedAction, "replay delete"},
     {"POST /api/v1/virtual/", allow::kAdminAction, "forget"},
     {"GET /v1/", allow::kGranted, "kv/*"},
@@ -151,6 +152,33 @@ TEST(AccessRulesTest, AnActorsDataNeedsThePermissionToInspectIt) {
     EXPECT_EQ(admits({.call = {"login:"}}), row.needs == AccessKind::kCallOrInspect);
     EXPECT_FALSE(admits({.read = {"*"}, .monitor = true, .host = {"*"}, .manage = {"*"}, .inspect = {"log"}}));
   }
+}
+
+TEST(AccessRulesTest, AWorkflowsWorkerNeedsThePermissionToCallItsStepsAndChildren) {
+  AccessControl access(TlsMode::kRequired, [](const std::string&) {});
+  const ApiHandler& handler = ApiMethods().at("/troupe.actor.v1.HostService/Host")->handler;
+  const auto admits = [&](const std::string& grant, const char* make) {
+    const std::unique_ptr<google::protobuf::Message> request(handler.request->New());
+    const std::string text =
+        absl::StrCat("results { turns { commands { progress_json: '1' } commands { make {", make, "} } } }");
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, request.get()));
+    const Principal worker{
+        .user = std::make_shared<const AuthUser>(AuthUser{.name = "bob", .permissions = {.call = {grant}}})};
+    EXPECT_TRUE(handler.filter({access, worker, "Host"}, *request).ok());
+    const std::string filtered = request->ShortDebugString();
+    const bool denied = absl::StrContains(filtered, "cannot send its message");
+    EXPECT_NE(absl::StrContains(filtered, "commands"), denied) << filtered;
+    return !denied;
+  };
+  EXPECT_TRUE(admits("shop:", "kind: CALL name: 'shop.charge'"));
+  EXPECT_TRUE(admits("shop.eu:", "kind: CALL name: 'shop.eu.charge'"));
+  EXPECT_FALSE(admits("shop:", "kind: CALL name: 'shop.eu.charge'"));
+  EXPECT_FALSE(admits("shop:a", "kind: CALL name: 'shop.charge' child_id: 'a'"));
+  EXPECT_TRUE(admits("leg:", "kind: CHILD name: 'leg'"));
+  EXPECT_FALSE(admits("leg:acme/", "kind: CHILD name: 'leg'"));
+  EXPECT_TRUE(admits("leg:acme/", "kind: CHILD name: 'leg' child_id: 'acme/1'"));
+  EXPECT_FALSE(admits("leg:acme/", "kind: CHILD name: 'leg' child_id: 'other/1'"));
+  EXPECT_TRUE(admits("other:", "kind: SIGNAL name: 'shop.paid'"));
 }
 
 TEST(AccessRulesTest, EveryRowTakesTheRequestThatItsProtoDeclares) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "cluster/app/app_host.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/call_router.h"
@@ -128,11 +129,28 @@ absl::Status Authorize(const FilterContext& context, actor1::ClientFrames& reque
                                                                   AddDenial);
 }
 
+// The owner derives the IDs of steps and unnamed children from the run's name, which a result does not have. So they
+// need a grant that covers the name "TYPE:", and with it all actors of the type.
+absl::Status AuthorizeEntry(const FilterContext& context, const actor1::RunCommand::Make& make) {
+  const std::string& name = make.name();
+  switch (make.kind()) {
+    case actor1::Run::Entry::CALL:
+      return Need(context, AccessKind::kCall, absl::StrCat(name.substr(0, name.rfind('.')), ":"));
+    case actor1::Run::Entry::CHILD:
+      return Need(context, AccessKind::kCall, absl::StrCat(name, ":", make.child_id()));
+    default:
+      return absl::OkStatus();
+  }
+}
+
 absl::Status AuthorizeSends(const FilterContext& context, const actor1::InvocationResult::Turn& turn) {
   for (const auto* sends : {&turn.sends(), &turn.tells()}) {
     for (const actor1::InvocationResult::Send& send : *sends) {
       if (absl::Status status = Need(context, AccessKind::kCall, send.actor()); !status.ok()) return status;
     }
+  }
+  for (const actor1::RunCommand& command : turn.commands()) {
+    if (absl::Status status = AuthorizeEntry(context, command.make()); !status.ok()) return status;
   }
   return absl::OkStatus();
 }
@@ -240,6 +258,20 @@ void ServeRunListing(const ApiCall& call, const actor1::ListRunsRequest& request
       .ListRuns(request, TimeoutOf(call.rpc->timeout()), FinishRedacted<actor1::ListRunsResponse>(call));
 }
 
+// As in ?statuses=FAILED,CANCELLED.
+absl::Status ReadRunStatuses(const UrlQuery& query, google::protobuf::Message& request) {
+  const auto names = query.find("statuses");
+  if (names == query.end()) return absl::OkStatus();
+  for (const absl::string_view name : absl::StrSplit(names->second, ',', absl::SkipEmpty())) {
+    actor1::Run::Status status;
+    if (!actor1::Run::Status_Parse(std::string(name), &status)) {
+      return absl::InvalidArgumentError("statuses must list PENDING, RUNNING, COMPLETED, FAILED or CANCELLED");
+    }
+    static_cast<actor1::ListRunsRequest&>(request).add_statuses(status);
+  }
+  return absl::OkStatus();
+}
+
 ApiService ActorRpcs() {
   const RpcMethod calling{
       .calls_actor = true,
@@ -300,7 +332,8 @@ ApiService VirtualActorRpcs() {
        HttpBinding{"POST /api/v1/virtual/forget"}},
       {"GetRun", Unary<ServeRun, Authorize>(), allow::kGranted, polling,
        HttpBinding{"GET /api/v1/virtual/run", kInspectionRoutes}},
-      {"ListRuns", Unary<ServeRunListing, Authorize>(), allow::kGranted, reading},
+      {"ListRuns", Unary<ServeRunListing, Authorize>(), allow::kGranted, reading,
+       HttpBinding{"GET /api/v1/virtual/runs", kInspectionRoutes, {"statuses"}, ReadRunStatuses}},
       {"Throttle", Unary<&RateLimiters::Throttle, Authorize>(), allow::kGranted},
   };
   return {"troupe.actor.v1.VirtualActorService", ServiceHealth::kWithStore, rows};

@@ -22,9 +22,16 @@ std::string PublicTextOfCall(const absl::Status& error, const CallError& details
   return details.reason() == CallError::APPLICATION ? PublicErrorText(error.code(), text) : std::string(text);
 }
 
-// A function that lets a step's error escape fails with its whole text, including an uncaught exception or a cause.
-void RedactErrorOfRun(actor::v1::Run& run) {
+void RedactRun(actor::v1::Run& run) {
+  run.clear_input_json();
+  for (actor::v1::Run::Entry& entry : *run.mutable_entries()) {
+    entry.clear_result_json();
+    if (entry.has_error()) entry.mutable_error()->clear_message();
+  }
+  for (actor::v1::Run::Signal& signal : *run.mutable_unread_signals()) signal.clear_value_json();
+  if (!run.stuck_error().empty()) run.set_stuck_error(kRedactedError);
   if (!run.has_error()) return;
+  // A function that lets a step's error escape fails with its whole text, including an uncaught exception or a cause.
   actor::v1::Run::Error& error = *run.mutable_error();
   error.set_message(PublicErrorText(static_cast<absl::StatusCode>(error.code()), error.message()));
 }
@@ -78,14 +85,7 @@ void Redact(const Permissions& caller, actor::v1::ListVirtualActorsResponse& pag
 void Redact(const Permissions& caller, actor::v1::GetRunResponse& response) {
   if (caller.CanInspect(response.run().actor())) return;
   response.set_values_withheld(true);
-  actor::v1::Run& run = *response.mutable_run();
-  run.clear_input_json();
-  for (actor::v1::Run::Entry& entry : *run.mutable_entries()) {
-    entry.clear_result_json();
-    if (entry.has_error()) entry.mutable_error()->clear_message();
-  }
-  for (actor::v1::Run::Signal& signal : *run.mutable_unread_signals()) signal.clear_value_json();
-  RedactErrorOfRun(run);
+  RedactRun(*response.mutable_run());
   if (!response.function_error().empty()) response.set_function_error(kRedactedError);
   if (!response.dead_letter_error().empty()) response.set_dead_letter_error(kRedactedError);
   for (actor::v1::GetRunResponse::Step& step : *response.mutable_steps()) {
@@ -95,7 +95,7 @@ void Redact(const Permissions& caller, actor::v1::GetRunResponse& response) {
 
 void Redact(const Permissions& caller, actor::v1::ListRunsResponse& page) {
   for (actor::v1::Run& run : *page.mutable_runs()) {
-    if (!caller.CanInspect(run.actor())) RedactErrorOfRun(run);
+    if (!caller.CanInspect(run.actor())) RedactRun(run);
   }
 }
 

@@ -39,7 +39,7 @@ absl::Status RedactPublishError(const Permissions& caller, const std::string& to
 
 void Redact(const Permissions& caller, actor::v1::ActorStatus& status);
 void Redact(const Permissions& caller, actor::v1::ListVirtualActorsResponse& page);
-// A run keeps its status, its result, its error without the details, and the names and times of its entries.
+// A run keeps its status, result and progress, its errors without the details, and the names and times of its entries.
 void Redact(const Permissions& caller, actor::v1::GetRunResponse& response);
 void Redact(const Permissions& caller, actor::v1::ListRunsResponse& page);
 void Redact(const Permissions& caller, tracing::v1::GetTraceResponse& trace);

@@ -15,6 +15,7 @@ class FakeActorApi final : public ActorApi {
  public:
   absl::Status failure;
   std::string reply_json;
+  bool drops_tells = false;
   std::vector<actor::v1::Call> asks;
   std::vector<actor::v1::Call> tells;
   absl::Duration last_timeout;
@@ -33,7 +34,9 @@ class FakeActorApi final : public ActorApi {
 
   Future<actor::v1::Accepted> SendTell(actor::v1::Call call, absl::Duration timeout) override {
     tells.push_back(std::move(call));
-    return Answer(actor::v1::Accepted(), timeout);
+    actor::v1::Accepted accepted;
+    accepted.set_dropped(drops_tells);
+    return Answer(std::move(accepted), timeout);
   }
 
   template <typename Response>

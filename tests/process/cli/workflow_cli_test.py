@@ -11,11 +11,40 @@ from cli_jobs import NO
 
 NOT_FINISHED = 6
 
+# The step `pay` is declined until the key `bank` exists.
+TRIP = """
+cards = worker.steps("cards")
+
+@cards
+def pay(ctx, trip):
+    if troupe.Client().get("bank") is None:
+        raise troupe.FailedPreconditionError("declined")
+    return "paid"
+
+@cards
+def apologize(ctx):
+    pass
+
+@worker.workflow("trip")
+async def book(flow, trip):
+    if trip == "with a leg":
+        flow.set_progress({"legs": 1})
+        return await flow.start(place, {}, id="leg")
+    try:
+        return await flow.call(pay, trip)
+    except troupe.FailedPreconditionError:
+        if trip == "polite":
+            await flow.call(apologize)
+        if trip == "stubborn":
+            await flow.call(charge, {"outage": "down"})
+        raise
+"""
+
 
 class WorkflowCliTest(cli_jobs.CliJobsTest):
     def setUp(self):
         super().setUp()
-        self.worker = python_worker.start(self, self.n1, order_workflow.SOURCE)
+        self.worker = python_worker.start(self, self.n1, order_workflow.SOURCE + TRIP)
 
     def await_wait(self, run, kind, member="for"):
         """Returns the run's wait of this kind, once it has this member."""
@@ -73,6 +102,48 @@ class WorkflowCliTest(cli_jobs.CliJobsTest):
         self.worker.terminate()
         self.assertEqual(self.await_wait("17", "worker")["name"], "order")
         self.assertIn("no worker hosts shop", self.cli("workflow", "describe", "order", "17"))
+
+    def test_a_run_is_started_and_signalled_without_a_worker_or_a_value(self):
+        self.worker.terminate()
+        self.worker.wait()
+        self.cli("workflow", "start", "order", "17", "{}")
+        self.cli("workflow", "signal", "order", "17", "approve")
+        python_worker.start(self, self.n1, order_workflow.SOURCE)
+        [run] = self.objects("workflow", "describe", "order", "17", "--wait")
+        self.assertEqual(run["result"], [{}, True])
+
+    def test_a_stuck_run_is_listed_with_its_error_and_its_step_withdrawn(self):
+        self.cli("workflow", "start", "order", "17", '{"outage": "the bank is down"}')
+        node.wait_until("the error is listed", lambda: "the bank is down" in self.cli("workflow", "list", "order"))
+        self.cli("workflow", "cancel", "order", "17", says="1 step is still open, and will run; with --withdraw")
+        self.cli("workflow", "cancel", "order", "17", "--withdraw")
+        described = self.cli("workflow", "describe", "order", "17", "--wait", code=NO, says="was cancelled")
+        self.assertIn("cancelled, withdrawn, may have run", described)
+
+    def test_a_compensation_that_holds_up_a_cancellation_is_named(self):
+        self.cli("workflow", "start", "trip", "1", '"stubborn"')
+        describe = ("workflow", "describe", "trip", "1")
+        node.wait_until("the run compensates", lambda: "waiting, compensates" in self.cli(*describe))
+        self.cli("workflow", "cancel", "trip", "1", "--withdraw")
+        self.assertIn("compensates for an error, which only troupe actor delete trip:1", self.cli(*describe))
+
+    def test_failed_runs_are_retried_unless_they_have_compensated(self):
+        for run in "plain", "polite", "second":
+            self.cli("workflow", "start", "trip", run, f'"{run}"', "--wait", code=NO, says="(FailedPreconditionError)")
+        self.cli("set", "bank", "open")
+        answers = self.cli("workflow", "retry", "trip", "--status=failed", code=NO, says="1 of 3 failed runs refused")
+        self.assertRegex(answers, "OK  trip:plain continues\nno: trip:polite: .*\nOK  trip:second continues\n")
+        self.assertIn("paid", self.cli("workflow", "describe", "trip", "plain", "--wait"))
+        self.cli("workflow", "retry", "trip", "plain", code=NO, says="trip:plain")
+        self.assertIn("paid", self.cli("workflow", "retry", "trip", "polite", "--from-entry=0", "--wait"))
+
+    def test_a_parent_and_its_child_name_each_other(self):
+        self.cli("workflow", "start", "trip", "1", '"with a leg"')
+        node.wait_until("the child is listed", lambda: self.cli("workflow", "list", "order"))
+        [parent] = self.objects("workflow", "describe", "trip", "1")
+        [child] = self.objects("workflow", "describe", "order", "leg")
+        self.assertEqual((parent["waiting"][0]["actor"], parent["progress"]), ("order:leg", {"legs": 1}))
+        self.assertEqual(child["parent"], "trip:1")
 
     def test_bash_completes_only_the_types_that_are_workflows(self):
         script = """

@@ -178,9 +178,12 @@ static ExitCode RunTell(CommandCall call) {
   return CallActor(call, [&](const auto& name, const auto& message, std::string json, const auto& options) {
     const auto accepted = call.actors.TellJson(name, message, std::move(json), options).Wait();
     if (accepted.ok() && call.print.format() == Format::kJson) {
-      call.print.Line(JsonObject().Bool("ok", true).Text("node", accepted->node()).ToString());
+      JsonObject answer = JsonObject().Bool("ok", true).Text("node", accepted->node());
+      if (accepted->dropped()) answer.Bool("dropped", true);
+      call.print.Line(answer.ToString());
     } else if (accepted.ok()) {
-      call.print.Ok(absl::StrCat("queued on ", Harmless(accepted->node())));
+      call.print.Ok(accepted->dropped() ? "dropped, because the workflow's run is not running"
+                                        : absl::StrCat("queued on ", Harmless(accepted->node())));
     }
     return accepted.status();
   });

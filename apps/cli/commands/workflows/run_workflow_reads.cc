@@ -58,16 +58,19 @@ ExitCode ExitCodeOfRun(Printer& print, const actor::v1::Run& run) {
 }
 
 ExitCode GetRunFailed(CommandCall call, const absl::Status& error) {
-  if (IsUnreadableRun(error)) return RunUnreadable(call, error);
+  const std::string& type = call.invocation.arguments[0].text;
+  const std::string actor = RunActorOf(call.invocation);
+  // The actor's state is not that of a run, or is malformed.
+  if (absl::IsFailedPrecondition(error) || absl::IsDataLoss(error)) {
+    return call.print.Error(absl::StrCat(Harmless(std::string(error.message())), "\n  troupe actor describe ",
+                                         AsWord(actor), " shows its state"),
+                            absl::IsDataLoss(error) ? ExitCode::kRefused : ExitCode::kNo);
+  }
   if (!absl::IsNotFound(error)) return call.print.Failed(error, Effect::kReads);
-  const std::optional<std::string> unknown_type = UnknownTypeError(call, call.invocation.arguments[0].text);
-  return unknown_type.has_value() ? call.print.Error(*unknown_type, ExitCode::kNo) : NoSuchRun(call);
-}
-
-ExitCode ListRunsFailed(CommandCall call, const absl::Status& error, const std::string& type) {
-  // The type is no workflow, which has the same exit code as a type that does not exist.
-  if (absl::IsFailedPrecondition(error)) return call.print.Error(Harmless(std::string(error.message())), ExitCode::kNo);
-  return ActorRequestFailed(call, error, type);
+  const std::string no_such_run =
+      absl::StrCat("the run ", Escaped(actor), " has not been started, or has expired\n  troupe workflow list ",
+                   AsWord(type), " shows the runs");
+  return call.print.Error(UnknownTypeError(call, type).value_or(no_such_run), ExitCode::kNo);
 }
 
 // Returns the number of runs that it has printed.
@@ -89,19 +92,10 @@ std::optional<absl::Duration> RunWaitTimeOf(const Invocation& invocation) {
   return time.empty() ? absl::InfiniteDuration() : ParseDurationWithDays(time);
 }
 
-bool IsUnreadableRun(const absl::Status& error) { return absl::IsFailedPrecondition(error) || absl::IsDataLoss(error); }
-
-ExitCode RunUnreadable(CommandCall call, const absl::Status& error) {
-  return call.print.Error(absl::StrCat(Harmless(std::string(error.message())), "\n  troupe actor describe ",
-                                       AsWord(RunActorOf(call.invocation)), " shows its state"),
-                          absl::IsDataLoss(error) ? ExitCode::kRefused : ExitCode::kNo);
-}
-
-ExitCode NoSuchRun(CommandCall call) {
-  return call.print.Error(absl::StrCat("the run ", Escaped(RunActorOf(call.invocation)),
-                                       " has not been started, or has expired\n  troupe workflow list ",
-                                       AsWord(call.invocation.arguments[0].text), " shows the runs"),
-                          ExitCode::kNo);
+ExitCode ListRunsFailed(CommandCall call, const absl::Status& error, const std::string& type) {
+  // The type is no workflow, which has the same exit code as a type that does not exist.
+  if (absl::IsFailedPrecondition(error)) return call.print.Error(Harmless(std::string(error.message())), ExitCode::kNo);
+  return ActorRequestFailed(call, error, type);
 }
 
 ExitCode RunWorkflowList(CommandCall call) {

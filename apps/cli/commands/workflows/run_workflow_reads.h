@@ -1,4 +1,4 @@
-// The subcommands of workflow that only read. They need no worker.
+// The subcommands of workflow that only read.
 #ifndef TROUPE_APPS_CLI_COMMANDS_WORKFLOWS_RUN_WORKFLOW_READS_H_
 #define TROUPE_APPS_CLI_COMMANDS_WORKFLOWS_RUN_WORKFLOW_READS_H_
 
@@ -7,7 +7,6 @@
 
 #include "absl/time/time.h"
 #include "apps/cli/commands/command_call.h"
-#include "troupe/actor/v1/virtual.pb.h"
 
 namespace troupe {
 
@@ -16,12 +15,8 @@ std::string RunActorOf(const Invocation& invocation);
 // Zero without --wait, infinite for --wait without a time, and nullopt if the time is invalid.
 std::optional<absl::Duration> RunWaitTimeOf(const Invocation& invocation);
 
-// Whether an error of GetRun means that the actor's state is not that of a run, or is malformed.
-bool IsUnreadableRun(const absl::Status& error);
-// Prints such an error with its remedy, and returns the exit code.
-ExitCode RunUnreadable(CommandCall call, const absl::Status& error);
-// Prints that the command's run does not exist, and returns kNo.
-ExitCode NoSuchRun(CommandCall call);
+// Prints an error of ListRuns, and returns the exit code.
+ExitCode ListRunsFailed(CommandCall call, const absl::Status& error, const std::string& type);
 
 ExitCode RunWorkflowList(CommandCall call);
 // With --wait, it first waits for the end of the run, and its exit code says how the run has ended.

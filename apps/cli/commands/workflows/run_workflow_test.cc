@@ -49,8 +49,6 @@ class WorkflowCommandsTest : public testing::Test {
     return out.str() + "|" + err.str() + "|" + std::to_string(code);
   }
 
-  // An ActorStatus.
-  const std::string idle_ = "idle: true";
   const std::string pending_ = R"(run { actor: "order:17" status: PENDING })";
   const absl::Status no_run_ = absl::NotFoundError("there is no run");
   FakeApi api_;
@@ -66,15 +64,20 @@ TEST_F(WorkflowCommandsTest, StartSignalAndCancelCallTheMethodsOfTheRun) {
             R"(actor: "order:17" message: "start" json: "{\"input\":{\"n\": 1.10}}")");
   EXPECT_EQ(actors_.asks.at(1).json(), R"({"input":null})");
 
-  virtual_.answers = {idle_, FoundRun("RUNNING"), idle_, FoundRun("RUNNING")};
+  virtual_.answers = {FoundRun("RUNNING"), FoundRun("RUNNING")};
   EXPECT_EQ(Do("workflow signal order 17 approve - --idempotency-key=k", "true"),
             "OK  sent the signal approve to order:17\n||0");
   EXPECT_EQ(Do("workflow cancel order 17"), "OK  requested the cancellation of order:17\n||0");
-  ASSERT_THAT(actors_.tells, SizeIs(2));
+  EXPECT_EQ(Do("workflow cancel order 17 --withdraw"), "OK  requested the cancellation of order:17\n||0");
+  EXPECT_THAT(Do("workflow signal order 17 approve"), EndsWith("||0"));
+  ASSERT_THAT(actors_.tells, SizeIs(4));
   EXPECT_EQ(actors_.tells[0].message(), "signal");
   EXPECT_EQ(actors_.tells[0].json(), R"({"name":"approve","value":true})");
   EXPECT_EQ(actors_.tells[0].idempotency_key(), "k");
   EXPECT_EQ(actors_.tells[1].message(), "cancel");
+  EXPECT_EQ(actors_.tells[1].json(), "null");
+  EXPECT_EQ(actors_.tells[2].json(), R"({"withdraw":true})");
+  EXPECT_EQ(actors_.tells[3].json(), R"({"name":"approve"})");
 }
 
 TEST_F(WorkflowCommandsTest, SendsNothingAfterAUsageError) {
@@ -89,6 +92,11 @@ TEST_F(WorkflowCommandsTest, SendsNothingAfterAUsageError) {
       {"workflow signal order 17 ''", "NAME is empty"},
       {"workflow signal order 17 a --idempotency-key=", "--idempotency-key is empty"},
       {"workflow list order --status=done", "--status must be pending"},
+      {"workflow retry order", "give a run's ID, or --status=failed"},
+      {"workflow retry order --status=cancelled", "give a run's ID, or --status=failed"},
+      {"workflow retry order 17 --status=failed", "not a flag of workflow retry"},
+      {"workflow retry order --status=failed --from-entry=1", "not a flag of workflow retry"},
+      {"workflow retry order 17 --from-entry=-1", "--from-entry"},
       {"workflow describe order 17 --wait --watch", "exclude each other"},
   };
   for (const auto& [command, error] : cases) EXPECT_THAT(Do(command), AllOf(HasSubstr(error), EndsWith("|2")));
@@ -112,31 +120,89 @@ TEST_F(WorkflowCommandsTest, AFailedStartHasARemedy) {
               EndsWith("it is safe to repeat the command with the same input\n|4"));
 }
 
-TEST_F(WorkflowCommandsTest, SendsNothingThatTheRunWouldDrop) {
-  for (const char* command : {"workflow signal order 17 approve", "workflow cancel order 17"}) {
-    virtual_.answers = {idle_, FoundRun("COMPLETED"), idle_,
-                        absl::FailedPreconditionError("not the run of a workflow")};
-    EXPECT_EQ(Do(command), "|error: the run order:17 has finished (completed); nothing was sent\n|1");
-    EXPECT_THAT(Do(command), AllOf(HasSubstr("not the run of a workflow"), EndsWith("|1")));
-  }
-  virtual_.answers = {idle_, no_run_, idle_, pending_};
-  for (int i = 0; i < 2; ++i) {
-    EXPECT_THAT(Do("workflow cancel order 17"), AllOf(HasSubstr("has not been started"), EndsWith("|1")));
-  }
-  EXPECT_THAT(actors_.tells, IsEmpty());
-}
-
-TEST_F(WorkflowCommandsTest, CancelsARunWhoseStartMayBeQueued) {
-  virtual_.answers = {std::string("queued: 1"), pending_};
-  EXPECT_THAT(Do("workflow cancel order 17"), EndsWith("||0"));
-  EXPECT_THAT(actors_.tells, SizeIs(1));
+TEST_F(WorkflowCommandsTest, ReportsWhatTheRunHasDropped) {
+  actors_.drops_tells = true;
+  EXPECT_EQ(Do("workflow signal order 17 approve"),
+            "|error: the run order:17 has finished, so the signal was dropped\n|1");
+  EXPECT_EQ(Do("workflow cancel order 17 -o json"),
+            "{\"type\":\"order\",\"id\":\"17\",\"ok\":false,\"dropped\":true}\n"
+            "|error: the run order:17 has finished or has not been started; nothing was cancelled\n|1");
+  EXPECT_THAT(Do("tell order:17 cancel"), HasSubstr("dropped"));
+  EXPECT_THAT(Do("tell order:17 cancel -o json"), HasSubstr(R"("dropped":true)"));
+  EXPECT_THAT(virtual_.requests, IsEmpty());
 }
 
 TEST_F(WorkflowCommandsTest, SignalsARunThatHasNotStartedOrCannotBeRead) {
-  virtual_.answers = {idle_, no_run_, absl::UnavailableError("no leader")};
+  virtual_.answers = {pending_, absl::UnavailableError("no leader")};
   EXPECT_THAT(Do("workflow signal order 17 approve"), EndsWith("keeps the signal until then\n|0"));
   EXPECT_THAT(Do("workflow signal order 17 approve"), EndsWith("||0"));
   EXPECT_THAT(actors_.tells, SizeIs(2));
+}
+
+TEST_F(WorkflowCommandsTest, APlainCancellationCountsWhatAWithdrawalWouldEnd) {
+  virtual_.answers = {FoundRun("RUNNING", R"(entries { kind: CALL } entries { kind: CALL unsent: true }
+      entries { kind: CALL done_ms: 1 } entries { kind: CALL compensates: true } entries { kind: CALL withdrawn: true }
+      entries { kind: CHANGED } entries { kind: CHILD withdrawn: true })")};
+  EXPECT_EQ(Do("workflow cancel order 17"),
+            "OK  requested the cancellation of order:17\n"
+            "|note: 2 steps are still open, and will run; with --withdraw, no further attempt begins\n"
+            "note: the open steps of 1 child run will run; with --withdraw, no further attempt begins\n|0");
+}
+
+TEST_F(WorkflowCommandsTest, RetriesOneRun) {
+  EXPECT_EQ(Do("workflow retry order 17"), "OK  order:17 continues\n||0");
+  EXPECT_EQ(Do("workflow retry order 17 --from-entry=0"), "OK  order:17 continues\n||0");
+  EXPECT_EQ(actors_.asks.at(0).ShortDebugString(), R"(actor: "order:17" message: "retry" json: "{}")");
+  EXPECT_EQ(actors_.asks.at(1).json(), R"({"from_entry":0})");
+}
+
+TEST_F(WorkflowCommandsTest, RetriesAllFailedRunsUnlessTheClusterFails) {
+  const auto retry_all = [&](const std::string& flags = "") {
+    virtual_.answers = {std::string(R"(runs { actor: "order:1" } next_page_token: "b")"),
+                        std::string(R"(next_page_token: "c")"), std::string(R"(runs { actor: "order:2" })")};
+    return Do("workflow retry order --status=failed " + flags);
+  };
+  EXPECT_EQ(retry_all(), "OK  order:1 continues\nOK  order:2 continues\n||0");
+  EXPECT_EQ(virtual_.requests.back(), R"(type: "order" statuses: FAILED page_token: "c")");
+
+  actors_.failure =
+      ActorApi::WithCallError(absl::FailedPreconditionError("refunded"), CallError::APPLICATION, CallError::DELIVERED);
+  EXPECT_THAT(retry_all(), AllOf(HasSubstr("no: order:1: refunded"), HasSubstr("no: order:2: refunded"),
+                                 EndsWith("|error: 2 of 2 failed runs refused the retry\n|1")));
+  EXPECT_THAT(retry_all("-o json"), HasSubstr(R"({"type":"order","id":"2","ok":false,"error":"refunded)"));
+
+  actors_.asks.clear();
+  actors_.failure =
+      ActorApi::WithCallError(absl::DeadlineExceededError("x"), CallError::TIMEOUT, CallError::MAYBE_DELIVERED);
+  EXPECT_THAT(retry_all(), EndsWith("|4"));
+  EXPECT_THAT(actors_.asks, SizeIs(1));
+
+  virtual_.answers.clear();
+  EXPECT_EQ(Do("workflow retry order --status=failed"), "|no run has failed\n|0");
+}
+
+TEST_F(WorkflowCommandsTest, DescribesChildrenWithdrawalsAndCompensations) {
+  const std::string answer = FoundRun("RUNNING", R"(cancel_requested: true parent: "trip:1" progress_json: "0.5"
+      entries { kind: CALL name: "shop.pay" done_ms: 2000 error { code: 9 type: "Declined" message: "no" } }
+      entries { kind: CALL name: "shop.ship" done_ms: 2000 withdrawn: true error { code: 1 may_have_run: true } }
+      entries { kind: SIGNAL name: "go" done_ms: 2000 replaced: true }
+      entries { kind: CHILD name: "refund" child: "refund:a" compensates: true })");
+  virtual_.answers = {answer, answer};
+  EXPECT_EQ(
+      Do("workflow describe order 17 -o plain"),
+      "Run\torder:17\nStatus\trunning\n"
+      "Cancel\trequested, but 1 open step compensates for an error, which only troupe actor delete order:17 stops\n"
+      "Progress\t0.5\nParent\ttrip:1\nInput\t{\"n\":1}\nStarted\t1970-01-01T00:00:01.000Z\n"
+      "Entry\t0\tcall\tshop.pay\tfailed\t1970-01-01T00:00:02.000Z\tFAILED_PRECONDITION (Declined): no\n"
+      "Entry\t1\tcall\tshop.ship\tcancelled, withdrawn, may have run\t1970-01-01T00:00:02.000Z\tCANCELLED\n"
+      "Entry\t2\tsignal\tgo\treplaced\t1970-01-01T00:00:02.000Z\t-\n"
+      "Entry\t3\tchild\trefund:a\twaiting, compensates\t-\t-\n"
+      "Waiting\tfor the child run refund:a\n||0");
+  EXPECT_THAT(Do("workflow describe order 17 -o json"),
+              AllOf(HasSubstr(R"("parent":"trip:1","progress":0.5,)"), HasSubstr(R"("message":"no","type":"Declined")"),
+                    HasSubstr(R"("withdrawn":true)"), HasSubstr(R"("may_have_run":true)"),
+                    HasSubstr(R"("replaced":true)"), HasSubstr(R"("child":"refund:a","compensates":true)"),
+                    HasSubstr(R"("waiting":[{"for":"child","entry":3,"name":"refund","actor":"refund:a"}])")));
 }
 
 TEST_F(WorkflowCommandsTest, DescribesEveryKindOfFinishedEntry) {
@@ -245,7 +311,8 @@ TEST_F(WorkflowCommandsTest, EscapesControlCharactersInEveryFormat) {
   const std::string error = absl::StrCat("error { code: 2 message:", text, "}");
   const std::string run = FoundRun("FAILED", absl::StrCat(error, " unread_signals { name:", text, "value_json:", json,
                                                           "} entries { name:", text, "result_json:", json, "}"));
-  const std::string page = absl::StrCat(R"(runs { actor: "order:a\033\n" status: FAILED )", error, "}");
+  const std::string page = absl::StrCat(R"(runs { actor: "order:a\033\n" status: FAILED )", error,
+                                        "} runs { actor: 'order:b' stuck_error:", text, "progress_json:", json, "}");
   for (const std::string format : {"table", "plain", "json"}) {
     virtual_.answers = {run, page};
     // The fake answers in order, and compilers differ in which operand of + they evaluate first.
@@ -296,11 +363,13 @@ TEST_F(WorkflowCommandsTest, PausesIfANodeAnswersEarly) {
 
 TEST_F(WorkflowCommandsTest, ListsRunsAndNamesThoseThatAreUnreadable) {
   virtual_.answers = {std::string(R"(runs { actor: "order:1" status: RUNNING started_ms: 1000 }
+      runs { actor: "order:2" status: RUNNING started_ms: 1000 stuck_error: "bank down" }
       runs { actor: "order:4" status: FAILED started_ms: 1000 ended_ms: 2000 error { code: 10 message: "no" } }
       unreadable: 'the state of order:3 has a malformed field "status"')")};
   EXPECT_EQ(Do("workflow list order"),
             "ID  STATUS   STARTED                   ENDED                     ERROR\n"
             "1   running  1970-01-01T00:00:01.000Z  -                         -\n"
+            "2   running  1970-01-01T00:00:01.000Z  -                         bank down\n"
             "4   failed   1970-01-01T00:00:01.000Z  1970-01-01T00:00:02.000Z  ABORTED: no\n"
             "|note: left out, because the state of order:3 has a malformed field \"status\"\n|0");
   EXPECT_EQ(Do("workflow list order"), "|no runs\n|0");

@@ -32,14 +32,15 @@ struct RunWait {
     kStep,
     kSignal,
     kSleep,
+    kChild,
   };
   Kind kind;
-  // The position in the log, for a step, a signal or a sleep.
+  // The entry's number, unless the run waits for its start, a worker or a turn.
   std::optional<uint32_t> index = {};
-  // That of the step or signal, or the type that has no worker.
+  // That of the step, the signal or the child's workflow, or the type that has no worker.
   std::string name = {};
   int64_t until_ms = 0;
-  // The step's actor. Empty unless the node has reported the step's attempts.
+  // The child's run, or the step's actor if the node has reported the step's attempts.
   std::string actor = {};
   bool no_worker = false;
   // The present attempt of a step or turn that has failed before, and otherwise 0.
@@ -70,6 +71,9 @@ std::vector<RunWait> WaitsOfRun(const GetRunResponse& found) {
       wait.kind = RunWait::Kind::kSignal;
     } else if (entry.kind() == WorkflowRun::Entry::SLEEP) {
       wait.kind = RunWait::Kind::kSleep;
+    } else if (entry.kind() == WorkflowRun::Entry::CHILD) {
+      wait.kind = RunWait::Kind::kChild;
+      wait.actor = entry.child();
     } else if (entry.kind() != WorkflowRun::Entry::CALL) {
       continue;
     }
@@ -103,11 +107,31 @@ std::string RunEntryKindName(const WorkflowRun::Entry& entry) {
   return known ? absl::AsciiStrToLower(WorkflowRun::Entry::Kind_Name(entry.kind())) : "unknown";
 }
 
+bool RunEntryIsCancelled(const WorkflowRun::Entry& entry) {
+  return entry.error().code() == static_cast<int>(absl::StatusCode::kCancelled);
+}
+
 std::string RunEntryState(const WorkflowRun& run, const WorkflowRun::Entry& entry) {
-  if (entry.has_error()) return RunErrorCodeName(entry.error()) == "CANCELLED" ? "cancelled" : "failed";
+  if (entry.replaced()) return "replaced";
+  if (entry.has_error()) return RunEntryIsCancelled(entry) ? "cancelled" : "failed";
   if (entry.timed_out()) return "timed out";
   if (entry.done_ms() != 0 || entry.kind() == WorkflowRun::Entry::CHANGED) return "done";
   return RunHasFinished(run) ? "abandoned" : "waiting";
+}
+
+// What follows an entry's state, as in "cancelled, withdrawn, may have run".
+std::string RunEntryRemarks(const WorkflowRun::Entry& entry) {
+  return absl::StrCat(entry.compensates() ? ", compensates" : "", entry.withdrawn() ? ", withdrawn" : "",
+                      RunEntryIsCancelled(entry) && entry.error().may_have_run() ? ", may have run" : "");
+}
+
+// A function that tolerates an error has its next steps count as compensating, so a cancellation may seem ignored.
+std::string RunCancellationText(const WorkflowRun& run) {
+  const auto compensating = static_cast<uint64_t>(std::ranges::count_if(
+      run.entries(), [](const WorkflowRun::Entry& entry) { return entry.compensates() && entry.done_ms() == 0; }));
+  if (compensating == 0 || RunHasFinished(run)) return "requested";
+  return absl::StrCat("requested, but ", Counted(compensating, "open step compensates", "open steps compensate"),
+                      " for an error, which only troupe actor delete ", AsWord(run.actor()), " stops");
 }
 
 void PrintRunLog(Printer& print, const WorkflowRun& run) {
@@ -116,10 +140,11 @@ void PrintRunLog(Printer& print, const WorkflowRun& run) {
     const WorkflowRun::Entry& entry = run.entries(index);
     std::string outcome = entry.result_json().empty() ? "" : RunValueText(entry.result_json(), print.format());
     if (entry.has_error()) outcome = RunErrorText(entry.error());
-    AddLabeledRow(print, table, "Entry",
-                  {absl::StrCat(index), RunEntryKindName(entry), entry.name(), RunEntryState(run, entry),
-                   RunTimeText(entry.done_ms()), std::move(outcome)},
-                  entry.has_error() ? Table::Tone::kWarning : Table::Tone::kPlain);
+    AddLabeledRow(
+        print, table, "Entry",
+        {absl::StrCat(index), RunEntryKindName(entry), entry.child().empty() ? entry.name() : entry.child(),
+         RunEntryState(run, entry) + RunEntryRemarks(entry), RunTimeText(entry.done_ms()), std::move(outcome)},
+        entry.has_error() ? Table::Tone::kWarning : Table::Tone::kPlain);
   }
   table.Print(print);
 }
@@ -152,6 +177,8 @@ std::string RunWaitText(const RunWait& wait, absl::Time now) {
                           wait.until_ms != 0 ? " until " + RunDeadlineText(wait.until_ms, now) : ", without a timeout");
     case RunWait::Kind::kSleep:
       return "for a sleep to end" + (wait.until_ms != 0 ? " at " + RunDeadlineText(wait.until_ms, now) : "");
+    case RunWait::Kind::kChild:
+      return "for the child run " + wait.actor;
   }
   return "";
 }
@@ -171,20 +198,24 @@ void PrintRunWaits(Printer& print, const std::vector<RunWait>& waits, absl::Time
 }
 
 std::string RunWaitJson(const RunWait& wait) {
-  constexpr const char* kKindNames[] = {"start", "worker", "turn", "step", "signal", "sleep"};
+  constexpr const char* kKindNames[] = {"start", "worker", "turn", "step", "signal", "sleep", "child"};
   JsonObject json;
   json.Text("for", kKindNames[static_cast<size_t>(wait.kind)]);
   if (wait.index.has_value()) json.Number("entry", *wait.index);
   if (!wait.name.empty()) json.Text("name", wait.name);
   if (wait.until_ms != 0) json.Number("until_ms", static_cast<uint64_t>(wait.until_ms));
-  if (!wait.actor.empty()) json.Text("actor", wait.actor).Bool("no_worker", wait.no_worker);
+  if (!wait.actor.empty()) json.Text("actor", wait.actor);
+  if (!wait.actor.empty() && wait.kind == RunWait::Kind::kStep) json.Bool("no_worker", wait.no_worker);
   if (wait.attempt != 0) json.Number("attempt", wait.attempt);
   if (!wait.error.empty()) json.Text("error", wait.error);
   return json.ToString();
 }
 
 std::string RunErrorJson(const WorkflowRun::Error& error) {
-  return JsonObject().Text("code", RunErrorCodeName(error)).Text("message", error.message()).ToString();
+  JsonObject json = JsonObject().Text("code", RunErrorCodeName(error)).Text("message", error.message());
+  if (!error.type().empty()) json.Text("type", error.type());
+  if (error.may_have_run()) json.Bool("may_have_run", true);
+  return json.ToString();
 }
 
 std::string RunEntryJson(const WorkflowRun::Entry& entry) {
@@ -192,7 +223,11 @@ std::string RunEntryJson(const WorkflowRun::Entry& entry) {
   json.Text("kind", RunEntryKindName(entry));
   if (!entry.name().empty()) json.Text("name", entry.name());
   if (entry.until_ms() != 0) json.Number("until_ms", static_cast<uint64_t>(entry.until_ms()));
+  if (!entry.child().empty()) json.Text("child", entry.child());
   if (entry.unsent()) json.Bool("unsent", true);
+  if (entry.compensates()) json.Bool("compensates", true);
+  if (entry.withdrawn()) json.Bool("withdrawn", true);
+  if (entry.replaced()) json.Bool("replaced", true);
   if (entry.done_ms() != 0) json.Number("done_ms", static_cast<uint64_t>(entry.done_ms()));
   if (entry.timed_out()) json.Bool("timed_out", true);
   if (!entry.result_json().empty()) json.Raw("result", entry.result_json());
@@ -206,6 +241,9 @@ JsonObject RunSummaryJson(const WorkflowRun& run) {
   if (run.started_ms() != 0) json.Number("started_ms", static_cast<uint64_t>(run.started_ms()));
   if (run.ended_ms() != 0) json.Number("ended_ms", static_cast<uint64_t>(run.ended_ms()));
   if (run.has_error()) json.Raw("error", RunErrorJson(run.error()));
+  if (!run.stuck_error().empty()) json.Text("stuck_error", run.stuck_error());
+  if (!run.parent().empty()) json.Text("parent", run.parent());
+  if (!run.progress_json().empty()) json.Raw("progress", run.progress_json());
   return json;
 }
 
@@ -241,7 +279,8 @@ JsonObject RunJson(const std::string& actor) {
 }
 
 std::string RunErrorText(const WorkflowRun::Error& error) {
-  return absl::StrCat(RunErrorCodeName(error), error.message().empty() ? "" : ": ", error.message());
+  return absl::StrCat(RunErrorCodeName(error), error.type().empty() ? "" : " (" + error.type() + ")",
+                      error.message().empty() ? "" : ": ", error.message());
 }
 
 std::string RunStatusName(WorkflowRun::Status status) {
@@ -270,7 +309,9 @@ void PrintRunDescription(Printer& print, const GetRunResponse& found, absl::Time
   };
   line("Run", run.actor());
   line("Status", RunStatusName(run.status()));
-  if (run.cancel_requested() && run.status() != WorkflowRun::CANCELLED) line("Cancel", "requested");
+  if (run.cancel_requested() && run.status() != WorkflowRun::CANCELLED) line("Cancel", RunCancellationText(run));
+  if (!run.progress_json().empty()) line("Progress", RunValueText(run.progress_json(), print.format()));
+  if (!run.parent().empty()) line("Parent", run.parent());
   if (run.status() != WorkflowRun::PENDING) {
     line("Input", value(run.input_json()));
     if (run.started_ms() != 0) line("Started", ActorTimeText(run.started_ms()));
@@ -293,10 +334,10 @@ void PrintRunDescription(Printer& print, const GetRunResponse& found, absl::Time
 Table RunTable() { return Table({{"ID"}, {"STATUS"}, {"STARTED"}, {"ENDED"}, {"ERROR"}}); }
 
 void PrintRunItem(Printer& print, Table& table, const WorkflowRun& run) {
-  if (print.format() == Format::kJson) return print.Line(RunSummaryJson(run).ToString());
+  if (print.format() == Format::kJson) return print.Line(HarmlessJson(RunSummaryJson(run).ToString()));
   std::vector<std::string> row = {Escaped(IdPartOf(run.actor())), RunStatusName(run.status()),
                                   RunTimeText(run.started_ms()), RunTimeText(run.ended_ms()),
-                                  run.has_error() ? RunErrorText(run.error()) : ""};
+                                  run.has_error() ? RunErrorText(run.error()) : run.stuck_error()};
   for (std::string& cell : row) cell = cell.empty() ? "-" : Harmless(cell);
   if (print.format() == Format::kTable) return table.Add(std::move(row));
   print.Line(absl::StrJoin(row, "\t"));

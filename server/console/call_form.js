@@ -10,7 +10,7 @@ import {jsonBlock} from './value.js';
 // when the user repeats it. A first attempt needs one too, because a browser repeats a request whose connection breaks.
 const chosenKeys = new Map();
 
-async function deliver(path, body, headers, typedKey) {
+export async function deliver(path, body, headers, typedKey) {
   const post = (key) => request(path, {method: 'POST', body,
     // A header is made of bytes.
     headers: {...headers, ...(key && {'Idempotency-Key': `"${String.fromCharCode(...new TextEncoder().encode(key))}"`})}});
@@ -29,7 +29,7 @@ async function deliver(path, body, headers, typedKey) {
   }
 }
 
-function failureText(error) {
+export function failureText(error) {
   const text = error.unanswered ? error.message : `${error.code ?? error.status}: ${error.message}`;
   if (!isInDoubt(error)) return text;
   // An error with a `delivery` says this itself.
@@ -57,6 +57,7 @@ export function callForm(actor, traced, readMessages) {
     show(reply);
     try {
       const response = await deliver(path, spent.trim(), headers, key.value);
+      if (tells && JSON.parse(response.text()).dropped) return ['The run is not running, and has dropped the message.', 'bad', ...toTrace];
       if (tells) return ['The message is in the mailbox.', 'good', ...toTrace];
       show(reply, jsonBlock(response.text(), 'reply'));
       // A user who has left the page sees only this text.

@@ -51,7 +51,7 @@ function consumerTable(info, limit) {
 
 // All feeds are shown, since a topic has at most 100.
 function feedTable(info) {
-  const row = ({name, feed}) => [mono(name), link('type', feed.actor_type), mono(feed.method),
+  const row = ({name, feed}) => [mono(name), link('type', feed.actor_type), feed.method ? mono(feed.method) : 'starts a run',
     feed.paused ? h('span', {class: 'warn'}, `paused: ${feed.paused}`) : 'running'];
   const rows = info.consumers.filter(({feed}) => feed).map(row);
   return rows.length > 0 && h('div', {id: 'feeds'}, h('h3', null, 'Feeds'), table(['Consumer', 'Actor type', 'Method', 'State'], rows));

@@ -9,6 +9,9 @@ const RESERVED = ['troupe.topic', 'troupe.state'];
 
 const isBuiltIn = (type) => type.workers.length === 0 && type.hosts.length > 0;
 
+// The same test as that of the CLI's completion.
+export const isWorkflow = ({messages}) => ['start', 'signal', 'cancel'].every((method) => messages.some(({name}) => name === method));
+
 export function workerCount(type) {
   return isBuiltIn(type) ? h('span', {class: 'quiet'}, 'built in') : h('span', {class: type.workers.length === 0 && 'bad'}, type.workers.length);
 }
@@ -32,7 +35,8 @@ export async function readType(name, user) {
 export const typeListing = (title) => listing('types', title, PACE, async () => {
   const found = await api('virtual/types');
   const types = found.types.filter(({name}) => !RESERVED.includes(name)).sort((a, b) => isBuiltIn(a) - isBuiltIn(b));
-  const row = (type) => [link('type', type.name), type.durable ? 'durable' : 'in memory', workerCount(type), number(type.active), ...troubles(type)];
+  const stateOf = (type) => (!type.durable ? 'in memory' : isWorkflow(type) ? 'workflow' : 'durable');
+  const row = (type) => [link('type', type.name), stateOf(type), workerCount(type), number(type.active), ...troubles(type)];
   return {content: [
     table(['Actor type', 'State', '#Workers', '#Active', '#Backlog', '#Dead letters', '#Suspended'], types.map(row),
       'No actor types yet. A type appears here when a worker or a node hosts it.'),

@@ -1,5 +1,5 @@
 // One virtual actor: its state, dead letters, reminders, queues and events, and a form to call it. The run of a workflow
-// also gets the section of workflow_run.js.
+// gets the sections of workflow_run.js and workflow_controls.js in place of the state, the events and the form.
 import {act} from './action.js';
 import {callForm} from './call_form.js';
 import {deadLetterTable, payload, shortName, undecoded} from './dead_letters.js';
@@ -10,6 +10,7 @@ import {api} from './request.js';
 import {canManage, canMonitor} from './session.js';
 import {jsonBlock} from './value.js';
 import {readType} from './virtual.js';
+import {runControls} from './workflow_controls.js';
 import {readRun, runView} from './workflow_run.js';
 
 // The events and dead letters that are shown at once.
@@ -23,7 +24,9 @@ const eventBefore = (journal, sequence, count) =>
 async function readActor(actor, eventsFrom) {
   const described = await api('virtual/describe', {actor});
   const from = eventsFrom ?? (described.journal && eventBefore(described.journal, described.journal.last, ROWS - 1));
-  const [events, letters, run] = await Promise.all([described.journal && api('virtual/events', {actor, from, page_size: ROWS}),
+  // The journal of a run holds its history, which readRun gets in a legible form.
+  const hasEvents = described.journal && !described.is_run;
+  const [events, letters, run] = await Promise.all([hasEvents && api('virtual/events', {actor, from, page_size: ROWS}),
     described.dead_letters > 0 && api('virtual/dead_letters', {actor, page_size: ROWS}), readRun(described)]);
   return {actor: described, events: events?.events ?? [], letters: letters?.dead_letters ?? [], run};
 }
@@ -33,7 +36,7 @@ function summary(actor) {
   if (actor.active) status = 'active';
   if (actor.suspended) status = h('span', {class: 'bad'}, 'suspended');
   return [
-    figures(['Status', status], actor.durable && ['Backlog', alarming(actor.inbox?.size ?? 0, 'warn')],
+    figures(!actor.is_run && ['Status', status], actor.durable && ['Backlog', alarming(actor.inbox?.size ?? 0, 'warn')],
       actor.open_requests > 0 && ['Open requests', number(actor.open_requests)],
       actor.durable && ['Dead letters', alarming(actor.dead_letters, 'bad')], ['Host', actor.host || h('span', {class: 'bad'}, 'none')],
       ['Owner', actor.owner || 'none'], ['Shard', actor.shard], actor.durable && ['Version', number(actor.version)]),
@@ -104,12 +107,13 @@ export function virtualActor(place, user, name) {
   const type = name.split(':')[0];
   const changed = statusLine('changed');
   const replayed = statusLine('replayed');
-  const remove = button('Delete…', {class: 'danger', id: 'delete', hidden: true, onclick: deleteActor});
+  const remove = button('Delete…', {class: 'danger', id: 'delete', hidden: true, onclick: () => deleteActor()});
+  const controls = runControls(name, manages && (() => deleteActor('the run, and withdraw its open steps, without any compensation: ')));
   const parts = {run: part('run', 'Workflow run'), state: part('state', 'State'), letters: part('dead-letters', 'Dead letters', replayed),
     reminders: part('reminders', 'Reminders'), queues: part('queues', 'Queues'), journal: part('journal', 'Events')};
 
-  function deleteActor() {
-    const question = ['Delete', 'the state, events, reminders, waiting messages and dead letters of ', code(name)];
+  function deleteActor(what = 'the state, events, reminders, waiting messages and dead letters of ') {
+    const question = ['Delete', what, code(name)];
     act(changed, {subject: name, doing: 'Deleting…', question}, async () => {
       const {deleted} = await api('virtual/delete', {actor: name}, {method: 'POST'});
       return [`${deleted ? 'The actor was deleted' : 'The actor has nothing stored any more'}. Its next message finds a fresh state.`, 'good'];
@@ -128,20 +132,22 @@ export function virtualActor(place, user, name) {
   }
 
   const described = loader(PACE, () => readActor(name, eventsFrom), ({actor, events, letters = [], run} = {}) => {
-    remove.hidden = !manages || !(actor?.version > 0);
+    remove.hidden = !manages || !(actor?.version > 0) || actor.is_run;
+    form.hidden = Boolean(run);
     parts.run.draw(run && runView(run));
-    parts.state.draw(actor && state(actor));
+    controls.draw(run?.run);
+    parts.state.draw(actor && !run && state(actor));
     parts.letters.draw(letters.length === 0 ? replayed.textContent && quiet('No dead letters.') : [deadLetterTable(letters, {actor: name}, manages, replayed),
       letters.length < actor.dead_letters && quiet(`The oldest ${letters.length} of ${number(actor.dead_letters)} are shown.`)]);
     parts.reminders.draw(actor?.reminders.length > 0 && reminders(actor));
     parts.queues.draw(actor?.inbox && actor.outbox && queues(actor));
-    parts.journal.draw(actor?.journal && journalPage(actor.journal, events, turnTo));
-    return actor && [summary(actor), heldUp(actor, manages && skipMessage)];
+    parts.journal.draw(actor?.journal && !actor.is_run && journalPage(actor.journal, events, turnTo));
+    return actor && [summary(actor), heldUp(actor, manages && !run && skipMessage)];
   }, place);
 
   const form = callForm(name, canMonitor(user), async () => (await readType(type, user))?.messages);
   const title = heading(h('a', {href: '#virtual'}, 'Actors'), link('type', type), name);
   title.append(remove);
-  place.append(h('section', {id: 'summary'}, title, described.element, changed), parts.run.element, parts.letters.element,
+  place.append(h('section', {id: 'summary'}, title, described.element, changed), parts.run.element, controls.element, parts.letters.element,
     h('div', {class: 'columns'}, parts.state.element, form), parts.reminders.element, parts.queues.element, parts.journal.element);
 }

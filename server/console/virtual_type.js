@@ -1,12 +1,14 @@
-// One actor type: its workers, its stored actors in the order of their IDs, and the dead letters of all of them.
+// One actor type: its workers, its stored actors in the order of their IDs, and the dead letters of all of them. A
+// workflow gets the listing of workflow_runs.js instead of that of its actors.
 import {act} from './action.js';
 import {deadLetterTable} from './dead_letters.js';
 import {alarming, button, bytes, code, counted, dateTime, field, figures, h, heading, href, link, mono, number, quiet, searchForm, show,
   statusLine, submit, table} from './dom.js';
-import {PACE, ROWS, STORED_PACE, listing, loader} from './load.js';
+import {PACE, ROWS, STORED_PACE, listing, loader, refreshIn} from './load.js';
 import {api, readPages} from './request.js';
 import {canManage} from './session.js';
-import {readType, troubles, workerCount} from './virtual.js';
+import {isWorkflow, readType, troubles, workerCount} from './virtual.js';
+import {hasRuns, runListing} from './workflow_runs.js';
 
 // Few enough to leave the actors in sight.
 const DEAD_LETTERS = 10;
@@ -84,7 +86,17 @@ export function virtualType(place, user, name) {
     if (place.isConnected) location.hash = 'virtual';
     return ['The type was forgotten.', 'good'];
   });
-  const described = loader(PACE, () => readType(name, user), (type) => {
+  let foundRuns;  // asked only once, since a type that is no workflow answers with an error
+  async function read() {
+    const type = await readType(name, user);
+    return {type, workflow: type?.messages.length > 0 ? isWorkflow(type) : await (foundRuns ??= hasRuns(name))};
+  }
+  const described = loader(PACE, read, ({type, workflow} = {}) => {
+    if (workflow && actors.element.parentNode) {
+      const runs = runListing(name).element;
+      actors.element.replaceWith(runs);
+      refreshIn(runs);
+    }
     letters.element.hidden = type?.durable === false;
     hosted.hidden = !(type?.hosts.length > 0);
     if (!hosted.hidden) show(hosted, hosts(type));

@@ -9,8 +9,10 @@ const CODES = ['OK', 'CANCELLED', 'UNKNOWN', 'INVALID_ARGUMENT', 'DEADLINE_EXCEE
   'RESOURCE_EXHAUSTED', 'FAILED_PRECONDITION', 'ABORTED', 'OUT_OF_RANGE', 'UNIMPLEMENTED', 'INTERNAL', 'UNAVAILABLE', 'DATA_LOSS',
   'UNAUTHENTICATED'];
 
-const isTime = (ms) => Number(ms) > 0;
+export const isTime = (ms) => Number(ms) > 0;
 const isOpen = (entry) => !isTime(entry.done_ms) && entry.kind !== 'CHANGED';
+export const openEntries = (run, kind) => run.entries.filter((entry) => entry.kind === kind && isOpen(entry));
+export const statusOf = ({status}) => h('span', {class: FINISHED.get(status)}, status.toLowerCase());
 
 // Takes the description of an actor. Resolves with what runView needs, or with null if the actor is not a run.
 export async function readRun({actor, is_run: isRun}) {
@@ -26,7 +28,7 @@ export async function readRun({actor, is_run: isRun}) {
 
 const value = (json) => jsonBrief(json || 'null');
 const bad = (...text) => h('span', {class: 'bad'}, text);
-const errorText = ({code, message}) => [CODES[code], message].filter(Boolean).join(': ');
+export const errorText = ({code, type, message}) => `${CODES[code]}${type && ` (${type})`}${message && `: ${message}`}`;
 
 function deadline(ms) {
   const seconds = (ms - Date.now()) / 1000;
@@ -44,7 +46,7 @@ const stepWait = (entry, step) =>
 
 function waits(found) {
   const {run, steps} = found;
-  const open = (kind) => run.entries.filter((entry) => entry.kind === kind && isOpen(entry));
+  const open = (kind) => openEntries(run, kind);
   const otherSteps = open('CALL').length - steps.length;
   return [
     run.status === 'PENDING' && 'Its start. Only signals have arrived.',
@@ -53,22 +55,37 @@ function waits(found) {
     ...steps.map((step) => stepWait(run.entries[step.entry], step)),
     otherSteps > 0 && [`${counted(otherSteps, 'further step', 'further steps')}.`,
       found.steps_error && ` The attempts cannot be read: ${found.steps_error}`],
+    ...open('CHILD').map(({child}) => ['The child run ', link('actor', child), '.']),
     ...open('SIGNAL').map(({name, until_ms: until}) =>
       ['The signal ', mono(name), isTime(until) ? [' until ', deadline(until)] : ', without a timeout', '.']),
     ...open('SLEEP').map(({until_ms: until}) => ['A sleep', isTime(until) && [' until ', deadline(until)], '.']),
   ].filter(Boolean);
 }
 
+// A function that tolerates an error has its next steps count as compensating, so a cancellation may seem ignored.
+function compensationNotice(run) {
+  const count = run.entries.filter((entry) => entry.compensates && isOpen(entry)).length;
+  return run.status === 'RUNNING' && run.cancel_requested && count > 0 && h('p', {class: 'warn', id: 'run-compensates'},
+    `${counted(count, 'open step compensates', 'open steps compensate')} for an error, which no cancellation stops. Only deleting the run does.`);
+}
+
+const isCancelled = ({error}) => CODES[error?.code] === 'CANCELLED';
+
 function entryState(run, entry) {
-  if (entry.error) return CODES[entry.error.code] === 'CANCELLED' ? 'cancelled' : bad('failed');
+  if (entry.replaced) return 'replaced';
+  if (entry.error) return isCancelled(entry) ? 'cancelled' : bad('failed');
   if (entry.timed_out) return 'timed out';
   if (!isOpen(entry)) return 'done';
   return FINISHED.has(run.status) ? 'abandoned' : h('strong', null, 'waiting');
 }
 
+const entryRemarks = (entry) => [entry.compensates && ', compensates', entry.withdrawn && ', withdrawn',
+  isCancelled(entry) && entry.error.may_have_run && ', may have run'];
+
 function logTable(run) {
-  const row = (entry, index) => [index, entry.kind === 'KIND_UNSPECIFIED' ? 'unknown' : entry.kind.toLowerCase(), entry.name && mono(entry.name),
-    entryState(run, entry), isTime(entry.done_ms) && dateTime(entry.done_ms),
+  const row = (entry, index) => [index, entry.kind === 'KIND_UNSPECIFIED' ? 'unknown' : entry.kind.toLowerCase(),
+    entry.child ? link('actor', entry.child) : entry.name && mono(entry.name),
+    [entryState(run, entry), entryRemarks(entry)], isTime(entry.done_ms) && dateTime(entry.done_ms),
     entry.error ? bad(errorText(entry.error)) : entry.result_json && value(entry.result_json)];
   return table(['#Entry', 'Kind', 'Name', 'State', 'Finished', 'Result'], run.entries.map(row));
 }
@@ -79,10 +96,13 @@ export function runView(found) {
   const titled = (title, content) => [h('h3', null, title), content];
   const signalRow = (signal) => [mono(signal.name), value(signal.value_json)];
   return [
-    figures(['Status', h('span', {class: FINISHED.get(run.status)}, run.status.toLowerCase())],
+    figures(['Status', statusOf(run)],
       run.cancel_requested && run.status !== 'CANCELLED' && ['Cancellation', 'requested'],
       run.status !== 'PENDING' && isTime(run.started_ms) && ['Started', dateTime(run.started_ms)],
       isTime(run.ended_ms) && ['Ended', dateTime(run.ended_ms)], run.epoch > 0 && ['Restarts', number(run.epoch)]),
+    run.parent && h('p', {id: 'run-parent'}, 'A child of ', link('actor', run.parent), '.'),
+    compensationNotice(run),
+    run.progress_json && titled('Progress', h('p', {id: 'run-progress'}, value(run.progress_json))),
     waiting.length > 0 && titled('Waiting for', h('ul', {id: 'run-waits'}, waiting.map((wait) => h('li', null, wait)))),
     run.status === 'COMPLETED' && titled('Result', h('p', {id: 'run-result'}, value(run.result_json))),
     run.error && titled('Error', h('p', {id: 'run-error', class: 'bad'}, errorText(run.error))),

@@ -10,6 +10,7 @@ import order_workflow
 import python_worker
 from browser_case import CONTRAST, POOR_CONTRASTS, BrowserCase, LoginCase
 from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.support.select import Select
 from troupe.actor.v1 import actor_pb2
 from troupe.cluster.v1 import placement_pb2, placement_pb2_grpc
 from troupe.kv.v1 import kv_pb2
@@ -151,10 +152,29 @@ class Store:
     def put(self, ctx, state):
         ctx.state = state
 """
+    TRIP = """
+declined = set()
+
+@worker.steps("cards")
+def pay(ctx, note):
+    if ctx.actor not in declined:
+        declined.add(ctx.actor)
+        raise troupe.FailedPreconditionError(note)
+    return "paid"
+
+@worker.workflow("bill")
+async def bill(flow, note):
+    return await flow.call(pay, note)
+
+@worker.workflow("trip")
+async def trip(flow, note):
+    flow.set_progress(note)
+    return await flow.start(place, {}, id="leg")
+"""
 
     def setUp(self):
         super().setUp()
-        self.worker = python_worker.start(self, self.n1, order_workflow.SOURCE + self.STORE)
+        self.worker = python_worker.start(self, self.n1, order_workflow.SOURCE + self.STORE + self.TRIP)
 
     def ask(self, actor, message, argument):
         call = actor_pb2.Call(actor=actor, message=message, json=json.dumps(argument))
@@ -171,8 +191,16 @@ class Store:
         self.await_texts("#run-log [data-label=Result]", text, "")
         self.await_texts("#run-signals td", MARKUP, f'"{MARKUP}"')
         self.check_appearance("workflow")
-        self.ask("order:17", "signal", {"name": "approve", "value": "yes"})
-        self.await_texts("#run-result", f'[{text},"yes"]')
+        self.assertEqual(self.texts("#actor dt").count("Status"), 1)
+        self.assertEqual(self.texts("#call:not([hidden]), #delete:not([hidden])"), ())
+        self.find("#run-controls .chips button", "approve").click()
+        self.find("#signal-value").send_keys("yes")
+        self.find("#signal").click()
+        self.find("#run-outcome", "A string needs double quotes")
+        self.find("#signal-value").clear()
+        self.find("#signal-value").send_keys(str(LARGEST))
+        self.find("#signal").send_keys(Keys.ENTER)
+        self.await_texts("#run-result", f"[{text},{LARGEST}]")
         self.assertEqual(self.texts("#run-waits"), ())
         self.assert_no_complaints()
 
@@ -182,9 +210,66 @@ class Store:
         self.find("#run-waits li", "Its start")
         self.ask("order:17", "start", {"input": {}})
         self.find("#run-waits li", "A sleep until")
-        self.ask("order:17", "cancel", None)
+        self.find("#cancel-run").click()
+        self.find("#request-now").send_keys(Keys.ENTER)
         self.find("#run-error", "CANCELLED")
         self.await_texts("#run-log [data-label=State]", "done", "done", "cancelled")
+
+    def test_a_failing_step_is_withdrawn_and_the_run_deleted(self):
+        self.ask("order:17", "start", {"input": {"outage": "down"}})
+        self.open("actor/order:17")
+        self.find("#run-waits li", "last error")
+        self.find("#withdraw").click()
+        self.find("#withdraw-now").send_keys(Keys.ENTER)
+        self.await_texts("#run-log [data-label=State]", "cancelled, withdrawn, may have run")
+        self.find("#delete-run").send_keys(Keys.ENTER)
+        self.find("#delete-now").send_keys(Keys.ENTER)
+        self.find("#changed", "was deleted")
+        self.await_texts("#run:not([hidden])")
+
+    def test_a_failed_run_is_retried(self):
+        self.ask("bill:1", "start", {"input": MARKUP})
+        self.open("actor/bill:1")
+        self.find("#run-error", "FAILED_PRECONDITION (FailedPreconditionError): " + MARKUP)
+        self.check_appearance("workflow-failed")
+        self.find("#from-entry").send_keys("7", Keys.ENTER)
+        self.find("#repeat-now").send_keys(Keys.ENTER)
+        self.find("#run-outcome.bad", "entr")
+        self.find("#from-entry").clear()
+        self.find("#retry").send_keys(Keys.ENTER)
+        self.await_texts("#run-result", '"paid"')
+
+    def test_a_parent_and_its_child_lead_to_each_other(self):
+        self.ask("trip:1", "start", {"input": MARKUP})
+        self.open("actor/trip:1")
+        self.find("#run-progress", "<img src=x")
+        self.check_appearance("workflow-parent")
+        self.find("#run-waits a", "order:leg").click()
+        self.find("#run-parent a", "trip:1")
+        self.find("#signal-name").send_keys("approve", Keys.ENTER)
+        self.await_texts("#run-result", "[{},true]")
+
+    def test_the_runs_that_need_an_operator_are_found(self):
+        for run, order in ("failed", {}), ("open", {}), (MARKUP, {"outage": MARKUP}):
+            self.ask("order:" + run, "start", {"input": order})
+        self.ask("order:failed", "signal", {"name": "approve", "value": "no"})
+        self.open("virtual")
+        self.find("#types tr", "order workflow")
+        self.open("type/order")
+        self.await_texts("#runs [data-label=Status]", "running", "failed", "running")
+        self.find("#runs [data-label=Error]", MARKUP)
+        self.check_appearance("workflow-runs")
+        expected = {"completed": [], "stuck": [MARKUP], "running": [MARKUP, "open"], "failed": ["failed"]}
+        for status, runs in expected.items():
+            Select(self.find("#run-status")).select_by_visible_text(status)
+            self.await_texts("#runs [data-label=ID]", *runs)
+        self.find("#runs [data-label=Error]", "not approved")
+        self.find("#runs a", "failed").click()
+        self.find("#run-error", "not approved")
+        self.open("type/order")
+        self.find("#run-id").send_keys("open", Keys.ENTER)
+        self.find("#run-waits li", "The signal approve")
+        self.assert_no_complaints()
 
     def test_a_retrying_step_and_a_missing_worker_are_shown(self):
         # The ID of the first run's step is hashed.

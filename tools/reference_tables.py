@@ -29,8 +29,8 @@ TIMEOUT_SECONDS = 60
 FLAG = r"--[a-z][a-z-]*"
 TABLE = re.compile(r"^(<!-- generated: ([^\n]*) -->\n).*?^(<!-- end -->)$", re.MULTILINE | re.DOTALL)
 METRICS_SOURCES = [Path(f"server/http/{name}.cc") for name in ("metrics", "metrics_actors", "metrics_store")]
-# The labels of the metrics that need a failure, a second node, a keyspace or a topic. Their help is read from
-# METRICS_SOURCES.
+# The labels of the metrics that need a failure, a second node, a keyspace, a topic or a workflow. Their help is read
+# from METRICS_SOURCES.
 RARE_METRICS = {
     "troupe_actor_dead_letters_total": {"name", "reason"},
     **{f"troupe_keyspace_{n}": {"keyspace", "shard"} for n in ("bytes", "closed", "leases", "quota_bytes", "revision")},
@@ -42,6 +42,7 @@ RARE_METRICS = {
     "troupe_swim_round_trip_seconds": {"member"},
     **{f"troupe_topic_consumer_{n}": {"consumer", "topic"} for n in ("lag", "lost_messages", "near_retention")},
     "troupe_warning_active": {"subject"},
+    "troupe_workflow_ended_runs_total": {"status", "type"},
 }
 
 

@@ -318,14 +318,28 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} actors of type {{ $labels.type }} have a blocked inbox."
-          description: "Fix the errors that troupe actor list {{ $labels.type }} --attention shows, or run troupe actor skip {{ $labels.type }}:ID."
+          description: "Fix the errors that troupe actor list {{ $labels.type }} --attention shows. Unless the type is a workflow, troupe actor skip {{ $labels.type }}:ID gives a message up."
       - alert: TroupeMessagesRetrying
         expr: sum by (job, type) (troupe_virtual_retrying_messages) > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $value }} messages to actors of type {{ $labels.type }} have been retried for over five minutes."
-          description: "Fix the errors that troupe actor list {{ $labels.type }} --attention shows, or run troupe actor skip {{ $labels.type }}:ID."
+          description: "Fix the errors that troupe actor list {{ $labels.type }} --attention shows. Unless the type is a workflow, troupe actor skip {{ $labels.type }}:ID gives a message up."
+      - alert: TroupeWorkflowRunsFailed
+        # A new workflow's runs may fail before its first scrape, where increase() misses them. So a series that is new
+        # counts with its whole value.
+        expr: >
+          sum by (job, type) (
+            troupe_workflow_ended_runs_total{status="failed"}
+              unless last_over_time(troupe_workflow_ended_runs_total{status="failed"}[1d] offset 10m)
+            or increase(troupe_workflow_ended_runs_total{status="failed"}[10m])
+          ) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value | humanize }} runs of the workflow {{ $labels.type }} failed in ten minutes."
+          description: "Fix the errors that troupe workflow list {{ $labels.type }} --status=failed shows, and continue the runs with troupe workflow retry."
       - alert: TroupeRemindersUnschedulable
         expr: sum by (job, type) (troupe_virtual_unschedulable_reminders) > 0
         labels:

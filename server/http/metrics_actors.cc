@@ -1,3 +1,6 @@
+#include <algorithm>
+#include <array>
+#include <cstdint>
 #include <map>
 #include <string>
 #include <utility>
@@ -131,6 +134,29 @@ void AddDurableTypes(VirtualRuntime& runtime, MetricsText& page) {
   }
 }
 
+// A workflow has its series before its first run ends, so that Prometheus sees that run as an increase.
+void AddEndedRuns(VirtualRuntime& runtime, MetricsText& page) {
+  const auto add = [&](const std::string& type, const char* status, uint64_t runs) {
+    page.Counter("troupe_workflow_ended_runs_total",
+                 "Runs that have ended in the shards that this node leads: completed, failed or cancelled.",
+                 {{"type", type}, {"status", status}}, static_cast<double>(runs));
+  };
+  std::map<std::string, std::array<uint64_t, 3>> ended;
+  for (const auto& [type, declaration] : runtime.hosts().catalog().All()) {
+    if (declaration.workflow_keep_ms() != 0) ended[type] = {};
+  }
+  for (const auto& [type, stats] : runtime.stats().All()) {
+    const std::array<uint64_t, 3> runs = {stats->completed_runs, stats->failed_runs, stats->cancelled_runs};
+    if (std::ranges::max(runs) > 0) ended[type] = runs;
+  }
+  for (const auto& [type, runs] : ended) {
+    const auto [completed, failed, cancelled] = runs;
+    add(type, "completed", completed);
+    add(type, "failed", failed);
+    add(type, "cancelled", cancelled);
+  }
+}
+
 void AddStalledWorkers(VirtualRuntime& runtime, MetricsText& page) {
   std::map<std::string, double> by_type;
   for (const auto& [type, stats] : runtime.stats().All()) by_type[type] = 0;
@@ -205,6 +231,7 @@ void AddActorMetrics(const NodeParts& parts, MetricsText& page) {
   AddActors(parts.node.system().Metrics(), page);
   for (const auto& [type, stats] : parts.node.virtual_actors().stats().All()) AddVirtualType(type, *stats, page);
   AddDurableTypes(parts.node.virtual_actors(), page);
+  AddEndedRuns(parts.node.virtual_actors(), page);
   AddStalledWorkers(parts.node.virtual_actors(), page);
   AddTopicConsumers(parts.node.lag_monitor().Report(), page);
   AddExecutor(parts.executor, parts.node.system().stats(), page);

@@ -54,6 +54,17 @@ class PrometheusTest(tls_cluster.TlsTest):
             ("TroupeMessagesRetrying", "up"))]
         self.assert_firing(series, "type", firing)
 
+    def test_every_failed_run_alerts_including_the_first_of_a_new_workflow(self):
+        failed = {"well": "0x30", "first": "0x15 1x15", "again": "3x15 4x15", "new": "_x15 1x15", "unused": "_x15 0x15",
+                  "restarted": "7x15 1x15", "long-ago": "0x3 1x27", "not-scraped": "2x3 stale _x8 2x18"}
+        values = {(kind, "failed"): each for kind, each in failed.items()}
+        values |= {("well", "completed"): "0+9x30", ("well", "cancelled"): "_x15 1+1x15"}
+        series = [{"series": f'troupe_workflow_ended_runs_total{{type="{kind}",status="{status}"}}', "values": each}
+                  for (kind, status), each in values.items()]
+        firing = [{"labels": f'{{alertname="TroupeWorkflowRunsFailed",type="{kind}"}}', "value": 1}
+                  for kind in ("first", "again", "new", "restarted")]
+        self.assert_firing(series, "type", firing)
+
     def test_a_consumer_alerts_before_and_after_a_loss(self):
         values = {"well": (0, 0), "slow": (1, 0), "late": (0, 151)}
         series = [{"series": f'troupe_topic_consumer_{name}{{consumer="{consumer}"}}', "values": f"{value}+0x30"}

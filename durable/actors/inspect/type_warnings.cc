@@ -1,7 +1,5 @@
 #include "durable/actors/inspect/type_warnings.h"
 
-#include <algorithm>
-#include <array>
 #include <cstddef>
 #include <iterator>
 #include <optional>
@@ -54,22 +52,40 @@ std::vector<Problem> StallWarningsOf(const std::vector<pb::StalledWorker>& worke
   return warnings;
 }
 
-// docs/internals/workflows.md has the methods of a run.
 bool IsWorkflowType(const std::string& type, const HostDirectory& hosts) {
   const std::optional<pb::TypeDeclaration> declared = hosts.catalog().Get(type);
-  return declared.has_value() && std::ranges::all_of(std::array{"start", "signal", "cancel"}, [&](const char* method) {
-           return std::ranges::count(declared->messages(), method, &actor::v1::MessageType::name) > 0;
-         });
+  return declared.has_value() && declared->workflow_keep_ms() != 0;
+}
+
+// A worker declares a group of steps as a type that has no method for clients.
+bool IsGroupOfSteps(const std::string& type, const HostDirectory& hosts) {
+  const std::optional<pb::TypeDeclaration> declared = hosts.catalog().Get(type);
+  return declared.has_value() && declared->in_workers() && declared->workflow_keep_ms() == 0 &&
+         declared->messages().empty();
 }
 
 std::string StuckInboxRemedy(const std::string& type, const HostDirectory& hosts) {
-  // A run's first message may be the outcome of a step. If that were skipped, the run would wait for it forever.
+  // A run's only message is the replay of its function, which cannot be skipped.
   if (IsWorkflowType(type, hosts)) {
     return absl::StrCat("run `troupe actor list ", type, " --attention` and `troupe workflow describe ", type,
                         " ID`, and start the missing worker or deploy a fix");
   }
   return absl::StrCat("run `troupe actor list ", type, " --attention` and fix the errors, or run `troupe actor skip ",
                       type, ":ID`");
+}
+
+std::string BlockedInboxRemedy(const std::string& type, const HostDirectory& hosts) {
+  if (!IsGroupOfSteps(type, hosts)) return StuckInboxRemedy(type, hosts);
+  // A skipped step fails, so its run would undo its work, although only a deployment is missing.
+  return absl::StrCat("run `troupe actor list ", type,
+                      " --attention` for the errors, and deploy a worker that has the step and can decode its "
+                      "argument; the runs wait until then");
+}
+
+std::string SuspensionRemedy(const std::string& type, const HostDirectory& hosts) {
+  const char* const program =
+      IsWorkflowType(type, hosts) ? "a function that matches the runs' histories" : "a program that can read it";
+  return absl::StrCat("run `troupe actor list ", type, " --attention` for the errors, and deploy ", program);
 }
 
 Problem RetryWarningOf(const std::string& type, uint64_t messages, const HostDirectory& hosts) {
@@ -93,8 +109,7 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
       suspended.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.suspended(), "suspended actor", "suspended actors"),
                                    ", whose state no host can read"),
-           .remedy = absl::StrCat("run `troupe actor list ", type,
-                                  " --attention` for the errors, and deploy a program that can read it")});
+           .remedy = SuspensionRemedy(type, hosts)});
     }
     if (!sum.flooded().empty()) {
       flooded.push_back({.summary = absl::StrCat("the inbox of ", QuotedExcerpt(sum.flooded()), " is flooded"),
@@ -103,7 +118,7 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
     if (sum.blocked() > 0) {
       blocked.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.blocked(), "blocked inbox", "blocked inboxes")),
-           .remedy = StuckInboxRemedy(type, hosts)});
+           .remedy = BlockedInboxRemedy(type, hosts)});
     }
     if (sum.retrying() > 0) retrying.push_back(RetryWarningOf(type, sum.retrying(), hosts));
     if (sum.unschedulable_reminders() > 0) {

@@ -459,6 +459,14 @@ class ActorTest(remedies.RemedyTest):
             python_worker.start(self, self.n1, SHOP_STEPS)
         self.assertIn("shipped", self.troupe("workflow", "describe", "order", "a", "--wait"))
 
+    def test_a_step_that_its_groups_worker_lacks(self):
+        python_worker.start(self, self.n1, ORDER_WORKFLOW + SHOP_STEPS.replace("ship(", "pack("))
+        self.troupe("-c", "workflow start order a; workflow signal order a go")
+        with self.remedy("deploy a worker that has the step"):
+            self.assertRegex(self.follow(), "shop:order:a.*ship")
+            python_worker.start(self, self.n1, SHOP_STEPS)
+        self.assertIn("shipped", self.troupe("workflow", "describe", "order", "a", "--wait"))
+
     def test_a_dead_letter(self):
         faulty = self.host(entry="1 / 0")
         self.troupe("tell", "book:a", "add")

@@ -1,4 +1,4 @@
-"""GetRun and ListRuns, with runs that a Python worker executes."""
+"""GetRun, ListRuns, the permissions of workflows and their metric, with runs that a Python worker executes."""
 
 import json
 from typing import Any
@@ -8,7 +8,7 @@ import grpc
 import node
 import order_workflow
 import python_worker
-from https_client import HttpsCase
+from https_client import HttpsCase, plain, samples
 from troupe.actor.v1 import actor_pb2, virtual_pb2, virtual_pb2_grpc
 
 Code = grpc.StatusCode
@@ -40,7 +40,12 @@ def unlock(ctx, order):
 
 @worker.workflow("heist")
 async def heist(flow, order):
+    flow.set_progress("at the vault")
     await flow.call(unlock, order)
+
+@worker.workflow("trip")
+async def trip(flow, child):
+    return await flow.start(place, {}, id=child)
 
 @worker.actor("store", state=0)
 class Store:
@@ -105,7 +110,7 @@ class RunsTest(RunsCase):
         self.delete("order:1")
         self.assertEqual(waiting.code(), Code.NOT_FOUND)
 
-    def test_a_run_whose_first_message_waits_for_a_worker_is_pending(self) -> None:
+    def test_a_run_that_has_only_signals_is_pending(self) -> None:
         self.worker.terminate()
         self.worker.wait()
         self.signal("order:1", "approve", "yes")
@@ -115,6 +120,7 @@ class RunsTest(RunsCase):
     def test_the_attempts_of_the_first_open_steps_are_reported_on_request(self) -> None:
         self.ask("fan:1", "start", {"input": 25})
         self.assertFalse(self.get("fan:1").steps)
+        node.wait_until("all are called", lambda: len(self.get("fan:1").run.entries) == 25)
         node.wait_until("all are retried", lambda: all(step.attempt for step in self.get("fan:1", attempts=True).steps))
         found = self.get("fan:1", attempts=True)
         self.assertEqual((len(found.run.entries), found.steps_error), (25, ""))
@@ -123,20 +129,21 @@ class RunsTest(RunsCase):
 
     def test_a_bug_in_the_function_is_reported(self) -> None:
         self.ask("buggy:1", "start", {"input": {"bug": "at once", "secret": SECRET}})
-        self.assertIn(SECRET, self.get("buggy:1").function_error)
+        node.wait_until("the bug is reported", lambda: SECRET in self.get("buggy:1").function_error)
         self.ask("buggy:2", "start", {"input": {"bug": "after a step", "secret": SECRET}})
         node.wait_until("the function is retried", lambda: self.get("buggy:2").function_attempt > 1)
         self.assertIn(SECRET, self.get("buggy:2").function_error)
+        self.assertEqual([SECRET in run.stuck_error for run in self.listed("buggy")], [True, True])
 
-    def test_a_timer_or_an_outcome_that_meets_a_bug_cannot_be_skipped(self) -> None:
+    def test_a_replay_that_meets_a_bug_cannot_be_skipped(self) -> None:
         def inbox_of(actor: str) -> Any:
             return self.service.DescribeActor(virtual_pb2.DescribeActorRequest(actor=actor), node.DEADLINE).inbox
 
-        for actor, bug, message in ("buggy:1", "at once", "wake"), ("buggy:2", "after a step", "step_done"):
+        for actor, bug in ("buggy:1", "at once"), ("buggy:2", "after a step"):
             self.ask(actor, "start", {"input": {"bug": bug, "secret": SECRET}})
             node.wait_until("the function is retried", lambda actor=actor: inbox_of(actor).failures)
             skip = virtual_pb2.ReplayDeadLettersRequest(actor=actor, skip=inbox_of(actor).first_number)
-            self.assert_refused(Code.FAILED_PRECONDITION, self.service.ReplayDeadLetters, skip, says=message)
+            self.assert_refused(Code.FAILED_PRECONDITION, self.service.ReplayDeadLetters, skip, says="actor delete")
 
     def test_runs_are_listed_in_order_and_filtered_in_the_node(self) -> None:
         for i, answer in enumerate(["yes", "no", "later", "no", "yes"]):
@@ -150,6 +157,37 @@ class RunsTest(RunsCase):
         self.assertEqual([run.status for run in runs], [Run.COMPLETED, Run.FAILED, Run.RUNNING, Run.FAILED])
         self.assertEqual((runs[1].error.message, runs[0].result_json, len(runs[0].entries)), ("not approved", "", 0))
         self.assertEqual(self.listed("order", statuses=[Run.FAILED], page_size=1), [runs[1], runs[3]])
+
+        route = "/api/v1/virtual/runs?type=order&statuses="
+        page = json.loads(self.n1.http(route + "COMPLETED,RUNNING")[2])
+        self.assertEqual([run["actor"] for run in page["runs"]], ["order:0", "order:2"])
+        for name, code in ("", 200), ("DONE", 400), ("STATUS_UNSPECIFIED", 400):
+            self.assertEqual(self.n1.http(route + name)[0], code, name)
+
+    def test_a_dropped_message_is_reported_on_every_path(self) -> None:
+        self.ask("order:open", "start", {"input": {"outage": "down"}})
+        for actor, dropped in ("order:open", False), ("order:never-started", True):
+            call = actor_pb2.Call(actor=actor, message="cancel")
+            self.assertEqual(self.n1.actors.Tell(call, node.DEADLINE).dropped, dropped)
+            frames = actor_pb2.ClientFrames(frames=[{"id": 1, "tell": call}])
+            answer = next(self.n1.actors.Connect(iter([frames]), node.DEADLINE)).frames[0]
+            self.assertEqual((answer.WhichOneof("kind"), answer.accepted.dropped), ("accepted", dropped))
+            body = plain(self.n1.http_address, f"/v1/actors/{actor}/cancel?tell=true", "POST", b"")[2]
+            self.assertEqual(json.loads(body)["dropped"], dropped)
+
+    def test_ended_runs_are_counted_from_zero_and_only_for_workflows(self) -> None:
+        def counts(kind: str) -> list[float | None]:
+            page = samples(self.n1.http("/metrics")[2])
+            series = 'troupe_workflow_ended_runs_total{{status="{}",type="{}"}}'
+            return [page.get(series.format(status, kind)) for status in ("completed", "failed", "cancelled")]
+
+        self.assertEqual(counts("order"), [0, 0, 0])
+        for i, answer in enumerate(["yes", "no", "no", "later"]):
+            self.ask(f"order:{i}", "start", {"input": {}})
+            self.signal(f"order:{i}", "approve", answer)
+        self.ask("order:3", "cancel", None)
+        node.wait_until("the runs are counted", lambda: counts("order") == [1, 2, 1])
+        self.assertEqual(counts("shop"), [None] * 3)
 
     def test_what_is_no_run_has_an_error_of_its_own(self) -> None:
         self.ask("store:1", "put", {"workflow": 1, "status": 5})
@@ -179,8 +217,9 @@ class RunAccessTest(RunsCase, HttpsCase):
         self.start()
         self.service = virtual_pb2_grpc.VirtualActorServiceStub(self.n1.channel)
         self.ca = self.cert_file("ca.crt")
-        admin = {"TROUPE_TLS_CERT": self.cert_file("admin.crt"), "TROUPE_TLS_KEY": self.cert_file("admin.key")}
-        python_worker.start(self, self.n1, SOURCE, TROUPE_TLS_CA=self.ca, **admin)
+        hosted = [f"--host={name}:" for name in ("order", "fan", "buggy", "heist", "trip", "store", "shop", "vault")]
+        token = self.user("worker", *hosted, "--call=shop:", "--call=vault:", "--call=order:acme/")
+        python_worker.start(self, self.n1, SOURCE, TROUPE_TLS_CA=self.ca, TROUPE_TOKEN=token)
 
     def service_of(self, token: str) -> Any:
         return virtual_pb2_grpc.VirtualActorServiceStub(self.connect(self.n1, token=token))
@@ -216,7 +255,8 @@ class RunAccessTest(RunsCase, HttpsCase):
         for caught in False, True:
             self.ask(f"heist:{caught}", "start", {"input": {"caught": caught, "secret": SECRET}})
             self.await_end(f"heist:{caught}")
-        node.wait_until("the step has failed", lambda: SECRET in self.get("order:1", attempts=True).steps[0].error)
+        node.wait_until("the step has failed", lambda: SECRET in str(self.get("order:1", attempts=True).steps))
+        node.wait_until("the function has failed", lambda: self.get("buggy:1").function_error)
 
         for actor in "order:1", "buggy:1", "heist:False", "heist:True":
             self.assertNotIn(SECRET, str(self.get(actor, caller, attempts=True)))
@@ -224,6 +264,27 @@ class RunAccessTest(RunsCase, HttpsCase):
         self.assertEqual(self.get("buggy:1", caller).function_error, REDACTED)
         page = caller.ListRuns(virtual_pb2.ListRunsRequest(type="heist"), node.DEADLINE)
         self.assertEqual([run.error.message for run in page.runs], ["internal error", "closed"])
+        for workflow in "order", "buggy":
+            page = caller.ListRuns(virtual_pb2.ListRunsRequest(type=workflow), node.DEADLINE)
+            self.assertEqual([run.stuck_error for run in page.runs], [REDACTED])
+        run = self.get("heist:False", caller).run
+        self.assertEqual(run.progress_json, '"at the vault"')
+        self.assertEqual(run.entries[0].error, Run.Error(code=run.error.code, type="OSError", may_have_run=True))
+
+    def test_a_run_waits_until_its_worker_may_call_its_steps_and_children(self) -> None:
+        self.admin(self.n1, "auth", "role", "revoke", "worker", "--call=shop:")
+        for child in "acme/1", "other/1":
+            self.ask("trip:" + child, "start", {"input": child})
+        node.wait_until("the child is started", lambda: self.get("trip:acme/1").run.entries)
+        self.ask("order:1", "start", {"input": {}})
+        for actor, target in ("trip:other/1", "order:other/1"), ("order:1", "shop:"):
+            node.wait_until(f"{actor} is denied", lambda actor=actor: self.get(actor).function_error)
+            found = self.get(actor)
+            self.assertIn(target, found.function_error)
+            self.assertEqual((found.run.status, len(found.run.entries)), (Run.RUNNING, 0))
+        self.admin(self.n1, "auth", "role", "grant", "worker", "--call=shop:")
+        self.signal("order:1", "approve", "yes")
+        self.await_end("order:1")
 
     def test_a_role_confines_which_runs_are_read(self) -> None:
         self.ask("order:acme/1", "start", {"input": {}})

@@ -61,7 +61,7 @@ class CallTest(node.NodeTest):
             return subprocess.run(command, capture_output=True, text=True, timeout=node.DEADLINE, check=True).stdout
 
         self.assertEqual(curl(ADD, "-d", f'{{"n": {LARGEST - 1}}}'), f'{{"value":"{LARGEST - 1}"}}\n200')
-        self.assertEqual(curl(ADD + "?tell=true", "-d", ONE), '{"node":"n1"}\n202')
+        self.assertEqual(curl(ADD + "?tell=true", "-d", ONE), '{"node":"n1","dropped":false}\n202')
         node.wait_until("the tell is handled", lambda: self.value() == LARGEST)
         self.assertEqual(curl("/v1/actors/counter:a/Get", "-X", "POST"), f'{{"value":"{LARGEST}"}}\n200')
 

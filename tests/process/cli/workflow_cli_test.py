@@ -132,7 +132,7 @@ class WorkflowCliTest(cli_jobs.CliJobsTest):
             self.cli("workflow", "start", "trip", run, f'"{run}"', "--wait", code=NO, says="(FailedPreconditionError)")
         self.cli("set", "bank", "open")
         answers = self.cli("workflow", "retry", "trip", "--status=failed", code=NO, says="1 of 3 failed runs refused")
-        self.assertRegex(answers, "OK  trip:plain continues\nno: trip:polite: .*\nOK  trip:second continues\n")
+        self.assertRegex(answers, "OK  trip:plain continues\nno: trip:polite .*\nOK  trip:second continues\n")
         self.assertIn("paid", self.cli("workflow", "describe", "trip", "plain", "--wait"))
         self.cli("workflow", "retry", "trip", "plain", code=NO, says="trip:plain")
         self.assertIn("paid", self.cli("workflow", "retry", "trip", "polite", "--from-entry=0", "--wait"))

@@ -151,7 +151,12 @@ absl::Status SendRunRetry(CommandCall call, const std::string& actor) {
 }
 
 ExitCode RunRetryFailed(CommandCall call, const std::string& actor, const absl::Status& status) {
-  return PrintCallFailure(call, actor, status, "troupe workflow describe shows whether the run continues");
+  const ExitCode code =
+      PrintCallFailure(call, actor, status, "troupe workflow describe shows whether the run continues");
+  if (absl::IsFailedPrecondition(status)) {
+    call.print.Note("  troupe workflow describe shows the run's status, and the numbers that --from-entry takes");
+  }
+  return code;
 }
 
 ExitCode RetryWorkflowRun(CommandCall call) {
@@ -167,12 +172,13 @@ std::string WorkflowRewindConsequence(CommandCall call) {
                       Escaped(RunActorOf(call.invocation)), ", so their steps run again under new message IDs.");
 }
 
+// The node's text names the run.
 void PrintRetryRefusal(Printer& print, const std::string& actor, const absl::Status& refusal) {
   const std::string why(refusal.message());
   if (print.format() == Format::kJson) {
     return print.Line(RunJson(actor).Bool("ok", false).Text("error", why).ToString());
   }
-  print.No(Harmless(absl::StrCat(actor, ": ", why)));
+  print.No(Harmless(why));
 }
 
 // A run that refuses does not keep the others from continuing. Any other error would only repeat itself.

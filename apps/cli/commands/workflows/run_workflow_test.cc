@@ -167,8 +167,9 @@ TEST_F(WorkflowCommandsTest, RetriesAllFailedRunsUnlessTheClusterFails) {
 
   actors_.failure =
       ActorApi::WithCallError(absl::FailedPreconditionError("refunded"), CallError::APPLICATION, CallError::DELIVERED);
-  EXPECT_THAT(retry_all(), AllOf(HasSubstr("no: order:1: refunded"), HasSubstr("no: order:2: refunded"),
+  EXPECT_THAT(retry_all(), AllOf(ContainsRegex("no: refunded.*\nno: refunded"),
                                  EndsWith("|error: 2 of 2 failed runs refused the retry\n|1")));
+  EXPECT_THAT(Do("workflow retry order 1"), EndsWith("that --from-entry takes\n|1"));
   EXPECT_THAT(retry_all("-o json"), HasSubstr(R"({"type":"order","id":"2","ok":false,"error":"refunded)"));
 
   actors_.asks.clear();

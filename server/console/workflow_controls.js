@@ -1,7 +1,7 @@
 // The controls of a workflow's run: they signal or cancel it while it is open, and retry it once it has failed.
 import {act} from './action.js';
 import {deliver, failureText} from './call_form.js';
-import {button, code, field, h, quiet, show, statusLine, submit} from './dom.js';
+import {button, code, field, form, h, quiet, section, show, statusLine, submit} from './dom.js';
 import {guardDraft} from './draft.js';
 import {openEntries} from './workflow_run.js';
 
@@ -56,12 +56,8 @@ export function runControls(actor, remove) {
     act(outcome, {subject: actor, doing: 'Retrying…', question}, () => tell('retry', from && `{"from_entry":${from}}`, 'The run continues.'));
   }
 
-  const submitting = (action) => ({onsubmit(event) {
-    event.preventDefault();
-    action();
-  }});
   const signalling = h('div', null, h('h3', null, 'Signal'), awaited,
-    h('form', submitting(signal), h('label', null, 'Name', name), h('label', {class: 'whole'}, 'Value as JSON (true if empty)', value),
+    form(null, signal, h('label', null, 'Name', name), h('label', {class: 'whole'}, 'Value as JSON (true if empty)', value),
       submit('Send signal', {class: 'main', id: 'signal'})));
   const cancelling = h('div', null, h('h3', null, 'Cancel'),
     quiet('The open steps finish, unless you withdraw them. Either way, the run may then compensate.'),
@@ -69,8 +65,8 @@ export function runControls(actor, remove) {
       button('Cancel and withdraw steps…', {id: 'withdraw', onclick: () => cancel(true)})));
   const retrying = h('div', null, h('h3', null, 'Retry'),
     quiet('The failed steps run again. If the run has gone on after the error, name the entry from which it should repeat its work.'),
-    h('form', {class: 'filter', ...submitting(retry)}, h('label', null, 'From entry (optional)', entry), submit('Retry', {class: 'main', id: 'retry'})));
-  const element = h('section', {id: 'run-controls', hidden: true}, h('h2', null, 'Controls'), signalling, cancelling, retrying, outcome,
+    form({class: 'filter'}, retry, h('label', null, 'From entry (optional)', entry), submit('Retry', {class: 'main', id: 'retry'})));
+  const element = section('run-controls', 'Controls', signalling, cancelling, retrying, outcome,
     remove && h('p', null, button('Delete the run without compensation…', {class: 'link', id: 'delete-run', onclick: remove})));
   guardDraft(element, () => actor, () => !signalling.hidden && value.value !== '' && value.value !== sent);
 
@@ -85,5 +81,6 @@ export function runControls(actor, remove) {
     element.hidden = !run || (signalling.hidden && retrying.hidden && !remove && !outcome.textContent);
     if (run) show(awaited, [...new Set(openEntries(run, 'SIGNAL').map((each) => each.name))].map(chip));
   }
+  draw();
   return {element, draw};
 }

@@ -1,5 +1,5 @@
 // The run of a workflow, on its actor's page: its steps, their results, and what it is waiting for.
-import {counted, dateTime, figures, h, link, mono, number, quiet, span, table} from './dom.js';
+import {counted, dateTime, figures, h, link, mono, number, span, table} from './dom.js';
 import {api} from './request.js';
 import {jsonBrief} from './value.js';
 
@@ -87,7 +87,7 @@ function logTable(run) {
     entry.child ? link('actor', entry.child) : entry.name && mono(entry.name),
     [entryState(run, entry), entryRemarks(entry)], isTime(entry.done_ms) && dateTime(entry.done_ms),
     entry.error ? bad(errorText(entry.error)) : entry.result_json && value(entry.result_json)];
-  return table(['#Entry', 'Kind', 'Name', 'State', 'Finished', 'Result'], run.entries.map(row));
+  return table(['#Entry', 'Kind', 'Name', 'State', 'Finished', 'Result'], run.entries.map(row), 'None so far.');
 }
 
 export function runView(found) {
@@ -107,7 +107,7 @@ export function runView(found) {
     run.status === 'COMPLETED' && titled('Result', h('p', {id: 'run-result'}, value(run.result_json))),
     run.error && titled('Error', h('p', {id: 'run-error', class: 'bad'}, errorText(run.error))),
     run.status !== 'PENDING' && titled('Input', h('p', {id: 'run-input'}, value(run.input_json))),
-    titled('Steps', run.entries.length > 0 ? h('div', {id: 'run-log'}, logTable(run)) : quiet('None so far.')),
+    titled('Steps', h('div', {id: 'run-log'}, logTable(run))),
     run.unread_signals.length > 0 && titled('Unread signals',
       h('div', {id: 'run-signals'}, table(['Signal', 'Value'], run.unread_signals.map(signalRow)))),
   ];

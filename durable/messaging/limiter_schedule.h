@@ -5,12 +5,17 @@
 // when they return: two permits never begin less than an interval apart. If many return at once after an outage, those
 // that would be too late get new bookings.
 //
-// Read next: rate_limiters.h.
+// A booking is a number, and its time follows from the current rate. Nothing tells the limiter that a caller was
+// cancelled. So once permits have gone unused for a while, it voids all bookings, and the callers that are left book
+// again when they return.
+//
+// Read next: early_returns.h, rate_limiters.h.
 #ifndef TROUPE_DURABLE_MESSAGING_LIMITER_SCHEDULE_H_
 #define TROUPE_DURABLE_MESSAGING_LIMITER_SCHEDULE_H_
 
 #include "absl/time/time.h"
 #include "actor/base/time.h"
+#include "durable/messaging/early_returns.h"
 #include "troupe/actor/v1/virtual.pb.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
 
@@ -24,7 +29,7 @@ inline constexpr Duration kMaxPermitSleep = absl::Milliseconds(100);
 inline constexpr Duration kMaxPermitLateness = absl::Milliseconds(200);
 
 // The request's rate must be within the limits.
-actor::v1::ThrottleResponse SchedulePermit(internal::v1::StoredLimiter& limiter,
+actor::v1::ThrottleResponse SchedulePermit(internal::v1::StoredLimiter& limiter, EarlyReturns& early_returns,
                                            const actor::v1::ThrottleRequest& request, absl::Time now);
 
 }  // namespace troupe

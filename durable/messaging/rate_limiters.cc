@@ -1,6 +1,7 @@
 #include "durable/messaging/rate_limiters.h"
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -14,6 +15,7 @@
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/backing_actors.h"
+#include "durable/messaging/early_returns.h"
 #include "durable/messaging/limiter_schedule.h"
 #include "kvstore/service/router.h"
 
@@ -30,10 +32,12 @@ constexpr int kMaxThrottleAttempts = 3;
 
 class LimiterActor : public DurableActor<pb::StoredLimiter> {
  public:
+  explicit LimiterActor(std::shared_ptr<EarlyReturns> early_returns) : early_returns_(std::move(early_returns)) {}
+
   actor::v1::ThrottleResponse Handle(const actor::v1::ThrottleRequest& request, Context& context) {
     const bool is_new = state().interval_us() == 0;
     if (is_new) context.RemindAfter(kExpireLimiterReminder, kLimiterRetention, pb::ExpireLimiter());
-    return SchedulePermit(mutable_state(), request, context.Now());
+    return SchedulePermit(mutable_state(), *early_returns_, request, context.Now());
   }
 
   // Once the last booking has passed, a new limiter decides as this one would.
@@ -42,6 +46,9 @@ class LimiterActor : public DurableActor<pb::StoredLimiter> {
     if (context.Now() >= unused_since + kLimiterRetention) return ClearState();
     context.RemindAt(kExpireLimiterReminder, unused_since + kLimiterRetention, expire);
   }
+
+ private:
+  const std::shared_ptr<EarlyReturns> early_returns_;  // one for all limiters of this node
 };
 
 std::string LimiterActorName(const std::string& limiter) { return absl::StrCat(kLimiterActorType, ":", limiter); }
@@ -64,7 +71,7 @@ absl::Status CheckThrottle(const actor::v1::ThrottleRequest& request) {
 
 void RateLimiters::AddActorType(App& app) {
   app.Virtual<LimiterActor, Internal<actor::v1::ThrottleRequest>, Internal<pb::ExpireLimiter>>(
-      kLimiterActorType, VirtualOptions{.dispatch = Dispatch()});
+      kLimiterActorType, VirtualOptions{.dispatch = Dispatch()}, std::make_shared<EarlyReturns>());
 }
 
 void RateLimiters::Throttle(const actor::v1::ThrottleRequest& request, Duration timeout,

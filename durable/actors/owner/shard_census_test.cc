@@ -1,6 +1,8 @@
 // The bytes of a backlog. tests/sim has the tests of the other counts, on whole nodes.
 #include "durable/actors/owner/shard_census.h"
 
+#include <google/protobuf/text_format.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -17,11 +19,12 @@ class BacklogBytesTest : public ::testing::Test {
  protected:
   using Bytes = std::pair<uint64_t, uint64_t>;  // all, and those that are stuck
 
-  Bytes BytesOf(const std::string& type) const {
+  pb::TypeCounts CountsOf(const std::string& type) const {
     std::map<std::string, pb::TypeCounts> by_type;
     AddShardCounts(census_.Report(absl::UnixEpoch()), by_type);
-    return {by_type[type].backlog_bytes(), by_type[type].stuck_bytes()};
+    return by_type[type];
   }
+  Bytes BytesOf(const std::string& type) const { return {CountsOf(type).backlog_bytes(), CountsOf(type).stuck_bytes()}; }
 
   ShardCensus census_{/*shard=*/1, /*term=*/1, LimitScale()};
 };
@@ -44,14 +47,38 @@ TEST_F(BacklogBytesTest, TheOwnerReplacesWhatACountHasFound) {
   EXPECT_EQ(BytesOf("job"), Bytes(600, 0));
 }
 
-TEST_F(BacklogBytesTest, AnInboxIsStuckWhileItIsBlockedOrRetried) {
-  for (const char* actor : {"job:blocked", "job:retried", "job:ready"}) census_.SetInboxBytes(actor, 1000);
-  census_.SetWaiting("job:blocked", {.blocked = true});
-  census_.SetWaiting("job:retried", {.retrying_since_ms = 1});
-  census_.SetWaiting("job:ready", {.overdue_reminders = 1});
-  EXPECT_EQ(BytesOf("job"), Bytes(3000, 2000));
-  census_.SetWaiting("job:retried", {});
-  EXPECT_EQ(BytesOf("job"), Bytes(3000, 1000));
+TEST_F(BacklogBytesTest, AHeadStandsForTheRestOfALargeInbox) {
+  ShardCensus::Rows scanned;
+  for (uint64_t i = 1; i <= 10; ++i) {
+    scanned.AddScanned({.key = ActorKeys("job:a").Inbox(i), .record = {}, .left_out_bytes = 100});
+  }
+  pb::ActorHead head;
+  head.mutable_inbox()->set_size(5000);
+  head.mutable_overflow()->set_messages(4980);
+  head.mutable_overflow()->set_bytes(700'000);
+  scanned.AddRestOfLastInbox(head);
+  census_.OnCounted({}, scanned);
+  EXPECT_EQ(CountsOf("job").backlog(), 5000);
+  EXPECT_EQ(BytesOf("job"), Bytes(702'000, 0));
+}
+
+TEST_F(BacklogBytesTest, AnInboxIsStuckWhileNoWorkerCouldTakeItsFirstMessage) {
+  const auto note = [&](const char* actor, const std::string& text) {
+    pb::ActorHead head;
+    ASSERT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &head));
+    census_.SetInboxBytes(actor, 1000);
+    census_.SetWaiting(actor, ShardCensus::Waiting::Of(head, /*now_ms=*/5, /*queue_limit=*/1024));
+  };
+  note("job:blocked", "inbox { size: 1 blocked: true }");
+  note("job:retried", "inbox { size: 2 retrying_since_ms: 1 }");
+  note("job:throttled", "inbox { size: 40 booking: '7' }");
+  note("job:suspended", "inbox { size: 800 } suspension {}");
+  note("job:ready", "inbox { size: 16000 } reminders { due_ms: 1 }");
+  EXPECT_EQ(BytesOf("job"), Bytes(5000, 4000));
+  EXPECT_EQ(CountsOf("job").stuck_backlog(), 843);
+  note("job:retried", "inbox { size: 1 }");
+  EXPECT_EQ(BytesOf("job"), Bytes(5000, 3000));
+  EXPECT_EQ(CountsOf("job").stuck_backlog(), 841);
 }
 
 TEST_F(BacklogBytesTest, AFeedsOutboxCountsForItsTarget) {

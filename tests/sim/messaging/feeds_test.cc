@@ -18,13 +18,15 @@
 namespace troupe::sim::durable_messaging {
 namespace {
 
+using ::testing::AllOf;
 using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 constexpr char kSinks[] = R"(concurrency: 8 types { name: "sink" durable: true methods { name: "add" }
-    methods { name: "note" } methods { name: "throttle" } methods { name: "hidden" internal: true } })";
+    methods { name: "note" } methods { name: "throttle" } methods { name: "script" }
+    methods { name: "hidden" internal: true } })";
 
 class FeedTest : public OperationsFixture {
  protected:
@@ -132,17 +134,70 @@ TEST_F(FeedTest, ASubjectWithAFullInboxHoldsUpNeitherOthersNorAppends) {
   EXPECT_TRUE(cluster_.Eventually([&] { return Head("sink:stuck").inbox().size() == 1501; }));
 }
 
-TEST(FeedRoomTest, StuckInboxesCountOnlyAgainstTheDiskAndAnEmptyBacklogAlwaysHasRoom) {
-  constexpr uint64_t kLimit = kMaxFedBacklogBytes;
-  const auto room = [](uint64_t bytes, uint64_t stuck, uint64_t spare) {
-    const auto found = RoomForFeeds("sink", {.bytes = bytes, .stuck_bytes = stuck, .spare_disk_bytes = spare});
+// The subject's inbox has more messages than a feed's limit, and more rows than a new leader counts.
+TEST_F(FeedTest, AStuckSubjectWithAHugeInboxHoldsUpNoOtherAlsoAfterARestart) {
+  constexpr uint64_t kStuck = kMaxFedBacklog + 1000;
+  Connect("n2", kSinks);
+  ASSERT_EQ(Tell(MethodCall("sink:stuck", "script", "code: 14 retry_after_ms: 3600000")), "accepted");
+  Feed("add");
+  for (uint64_t sent = 0; sent < kStuck; sent += 100) Append(Records(100, {"stuck", "1"}));
+  Append({{"free", "1"}});
+  ASSERT_EQ(AwaitState("sink:free", "1"), "1");
+  for (const auto& worker : workers_) worker->Kill();
+  RestartAll();
+  Connect("n2", kSinks);
+  Append({{"free", "1"}});
+  EXPECT_EQ(AwaitState("sink:free", "2"), "2");
+  const std::string counts = absl::StrCat(kStuck + 1, " 0 0");
+  EXPECT_EQ(AwaitCounts("sink", counts), counts);
+  EXPECT_EQ(Consumer().feed().paused(), "");
+}
+
+TEST(FeedRoomTest, StuckMessagesDoNotCount) {
+  const auto room = [](uint64_t messages, uint64_t stuck) {
+    const auto found = RoomForFeeds("sink", {.messages = messages, .stuck_messages = stuck});
+    return found.ok() ? found->messages : 0;
+  };
+  EXPECT_EQ(room(kMaxFedBacklog, 0), 0);
+  EXPECT_EQ(room(kMaxFedBacklog, 1), 1);
+  EXPECT_EQ(room(5 * kMaxFedBacklog, 5 * kMaxFedBacklog), kMaxFedBacklog);
+  EXPECT_EQ(room(UINT64_MAX, 5 * kMaxFedBacklog), 0);
+}
+
+TEST(FeedRoomTest, StuckInboxesCountOnlyAgainstTheDisksOfAQuorumAndAnEmptyBacklogAlwaysHasRoom) {
+  constexpr uint64_t kLimit = kMaxFedBacklogBytes, kPlenty = UINT64_MAX;
+  const auto room = [](uint64_t bytes, uint64_t stuck, uint64_t spare, uint64_t quorum_spare) {
+    const auto found = RoomForFeeds(
+        "sink",
+        {.bytes = bytes, .stuck_bytes = stuck, .spare_disk_bytes = spare, .quorum_spare_disk_bytes = quorum_spare});
     return found.ok() ? absl::StrCat(found->bytes) : std::string(found.status().message());
   };
-  EXPECT_EQ(room(kLimit - 1, 0, UINT64_MAX), "1");
-  EXPECT_EQ(room(kLimit, 0, UINT64_MAX), "the actor type sink has a backlog of 256 MiB or more");
-  EXPECT_EQ(room(2 * kLimit, 2 * kLimit, UINT64_MAX), absl::StrCat(kLimit));
-  EXPECT_THAT(room(2 * kLimit, 2 * kLimit, 16 * kLimit), HasSubstr("1/8 or more of the spare disk space"));
-  EXPECT_EQ(room(0, 0, 0), absl::StrCat(kMaxQueuedPayloadBytes));
+  EXPECT_EQ(room(kLimit - 1, 0, kPlenty, kPlenty), "1");
+  EXPECT_EQ(room(kLimit, 0, kPlenty, kPlenty), "the actor type sink has a backlog of 256 MiB or more");
+  EXPECT_EQ(room(2 * kLimit, 2 * kLimit, kPlenty, kPlenty), absl::StrCat(kLimit));
+  EXPECT_THAT(room(2 * kLimit, 2 * kLimit, 16 * kLimit, 16 * kLimit),
+              AllOf(HasSubstr("1/8 or more of the spare disk space"), HasSubstr("stuck")));
+  EXPECT_EQ(room(2 * kLimit, 2 * kLimit, 0, kPlenty), absl::StrCat(kMaxQueuedPayloadBytes));
+  EXPECT_THAT(room(kLimit / 2, 0, kLimit, kPlenty), HasSubstr("1/8 or more of the spare disk space of the fullest"));
+  EXPECT_EQ(room(0, 0, 0, 0), absl::StrCat(kMaxQueuedPayloadBytes));
+}
+
+class OneFullDiskFeedTest : public FeedTest {
+ protected:
+  void SetUp() override {
+    cluster_.disk_capacities = {{"n1", 1 << 30}, {"n2", 1 << 30}, {"n3", 60 << 20}};
+    FeedTest::SetUp();
+  }
+};
+
+TEST_F(OneFullDiskFeedTest, ASubjectThatWaitsForARateLimitHoldsUpNoOther) {
+  Connect("n2", kSinks);
+  ASSERT_EQ(Tell(MethodCall("sink:stuck", "throttle", "3600000")), "accepted");
+  Feed("note");
+  const std::string text = '"' + std::string(20'000, 'x') + '"';
+  for (int i = 0; i < 15; ++i) Append(Records(20, {"stuck", text}));
+  Append({{"free", "1"}});
+  EXPECT_EQ(AwaitState("sink:free", "1"), "1");
 }
 
 // Each disk has about 100 MiB to spare, of which the backlog may take an eighth.

@@ -17,8 +17,12 @@ namespace troupe {
 struct TypeBacklog {
   uint64_t messages = 0;  // UINT64_MAX if a shard has too many to count
   uint64_t bytes = 0;
-  uint64_t stuck_bytes = 0;       // the part of `bytes` that waits behind a message which is blocked or being retried
-  uint64_t spare_disk_bytes = 0;  // of the node that has the least; UINT64_MAX if none can measure its disk
+  // The parts of these two that are in inboxes whose first message no worker could take now.
+  uint64_t stuck_messages = 0;
+  uint64_t stuck_bytes = 0;
+  // As in durable::ClusterCounts.
+  uint64_t spare_disk_bytes = 0;
+  uint64_t quorum_spare_disk_bytes = 0;
 };
 
 // Thread-safe, and no call blocks.

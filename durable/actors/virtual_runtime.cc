@@ -84,8 +84,10 @@ Task<TypeBacklog> BacklogOfType(Cluster& cluster, const durable::VirtualRouter& 
   const durable::pb::TypeCounts& of_type = counts->by_type[type];
   co_return TypeBacklog{.messages = of_type.backlog_capped() ? UINT64_MAX : of_type.backlog(),
                         .bytes = of_type.backlog_bytes(),
+                        .stuck_messages = of_type.stuck_backlog(),
                         .stuck_bytes = of_type.stuck_bytes(),
-                        .spare_disk_bytes = counts->spare_disk_bytes};
+                        .spare_disk_bytes = counts->spare_disk_bytes,
+                        .quorum_spare_disk_bytes = counts->quorum_spare_disk_bytes};
 }
 
 class NodeTurnServices final : public TurnServices {

@@ -131,18 +131,26 @@ absl::StatusOr<FeedRoom> RoomForFeeds(const std::string& type, const TypeBacklog
   const auto too_large = [&](const auto&... size) {
     return absl::FailedPreconditionError(absl::StrCat("the actor type ", type, " has a backlog of ", size...));
   };
-  if (backlog.messages >= kMaxFedBacklog) {
+  const uint64_t ready_messages = backlog.messages - std::min(backlog.messages, backlog.stuck_messages);
+  if (ready_messages >= kMaxFedBacklog) {
     return too_large(kMaxFedBacklog, " messages or more, or too many in one shard to count");
   }
   const uint64_t ready_bytes = backlog.bytes - std::min(backlog.bytes, backlog.stuck_bytes);
   if (ready_bytes >= kMaxFedBacklogBytes) return too_large(kMaxFedBacklogBytes >> 20, " MiB or more");
   // One page is always allowed, because a quorum may accept writes although one node's disk is full.
-  const uint64_t disk_bytes = std::max<uint64_t>(backlog.spare_disk_bytes / kSpareDiskParts, kMaxFedBytes);
-  if (backlog.bytes >= disk_bytes) {
+  const auto share_of = [](uint64_t spare) { return std::max<uint64_t>(spare / kSpareDiskParts, kMaxFedBytes); };
+  const uint64_t most_ready_bytes = share_of(backlog.spare_disk_bytes);
+  if (ready_bytes >= most_ready_bytes) {
     return too_large("1/", kSpareDiskParts, " or more of the spare disk space of the fullest node");
   }
-  return FeedRoom{.messages = kMaxFedBacklog - backlog.messages,
-                  .bytes = std::min(kMaxFedBacklogBytes - ready_bytes, disk_bytes - backlog.bytes)};
+  // A wait for stuck inboxes may last for ever, so only the space that all writes depend on is a reason for it.
+  const uint64_t most_bytes = share_of(backlog.quorum_spare_disk_bytes);
+  if (backlog.bytes >= most_bytes) {
+    return too_large("1/", kSpareDiskParts,
+                     " or more of the spare disk space, with inboxes that are stuck: repair those, or add space");
+  }
+  const uint64_t ready_room = std::min(kMaxFedBacklogBytes, most_ready_bytes) - ready_bytes;
+  return FeedRoom{.messages = kMaxFedBacklog - ready_messages, .bytes = std::min(ready_room, most_bytes - backlog.bytes)};
 }
 
 void AddFeedActor(App& app) {

@@ -15,9 +15,8 @@ namespace troupe {
 struct TypeBacklog;
 
 // Messages between actors overflow to disk. Without these limits on its type's backlog, a feed would copy a whole topic
-// into inboxes, and show no lag.
+// into inboxes, and show no lag. They leave out stuck inboxes, so that one failing subject does not stop the others.
 inline constexpr uint64_t kMaxFedBacklog = 100'000;
-// This limit leaves out the inboxes that are stuck, so that a subject which keeps failing does not stop the others.
 inline constexpr uint64_t kMaxFedBacklogBytes = 256 << 20;
 
 // What feeds may add to a backlog. Neither number is 0.

@@ -73,7 +73,7 @@ void AddFeedWarnings(const LagReport& report, std::vector<Problem>& warnings) {
     warnings.push_back({.summary = absl::StrCat("the feed ", Quoted(feed.consumer), " of the topic ",
                                                 Quoted(feed.topic), " is paused: ", feed.reason),
                         .remedy =
-                            "start or add workers that have the feed's type and method, and it resumes by itself; "
+                            "remove that cause, usually by starting or adding workers, and it resumes by itself; "
                             "to end the feed, run `troupe topic delete-consumer TOPIC CONSUMER`"});
   }
   if (const uint64_t others = report.paused_feed_count - report.paused_feeds.size(); others > 0) {

@@ -20,6 +20,10 @@ constexpr Duration kCensusTickInterval = absl::Seconds(1);
 constexpr Duration kBusyRecountInterval = absl::Seconds(30);
 constexpr size_t kMaxCountedRowsOfType = 20'000;
 constexpr size_t kSearchedRowsPerTick = 250;
+// Once so many rows of an inbox have been read, its head gives their number. With the small pages, a large inbox thus
+// takes little of kMaxCountedRowsOfType, and one stuck actor cannot hide the backlog of the others.
+constexpr size_t kRowsOfLargeInbox = 50;
+constexpr size_t kQueueRowsPerPage = 200;
 
 bool HasInboxRows(const ShardCensus::Rows& rows) {
   return std::ranges::any_of(rows.by_type, [](const auto& type) { return type.second.inbox > 0; });
@@ -42,7 +46,7 @@ Task<> CensusTaker::Handle(CensusTick, Context& context) {
     state = census_->state();
   }
   if (state.counted && !state.inexact && !HasInboxRows(state.rows)) search_after_.reset();
-  if (state.counted && search_after_.has_value()) (co_await SearchRetrying()).IgnoreError();
+  if (state.counted && search_after_.has_value()) (co_await SearchStuck()).IgnoreError();
   ticking_ = !state.counted || state.inexact || search_after_.has_value();
   for (const auto& type : state.rows.by_type) {
     if (type.second.suspended <= 0) continue;
@@ -80,8 +84,9 @@ Task<absl::Status> CensusTaker::Count() {
 
 Task<std::map<std::string, size_t>> CensusTaker::CountRows(std::string prefix, size_t most, ShardCensus::Rows& rows) {
   std::map<std::string, size_t> seen;
+  const size_t page_rows = prefix == kQueueRows ? kQueueRowsPerPage : std::max(most, kDefaultPageEntries);
   for (std::string after = prefix;;) {
-    const absl::StatusOr<ScanResult> page = co_await ScanKeys(prefix, after, std::max(most, kDefaultPageEntries));
+    const absl::StatusOr<ScanResult> page = co_await ScanKeys(prefix, after, page_rows);
     if (!page.ok()) co_return page.status();
     rows.revision = std::max(rows.revision, page->revision);
     for (const KeyRecord& row : page->entries) {
@@ -89,13 +94,25 @@ Task<std::map<std::string, size_t>> CensusTaker::CountRows(std::string prefix, s
       rows.AddScanned(row);
     }
     if (!page->more || page->entries.empty()) co_return seen;
-    after = page->entries.back().key;
+    const absl::StatusOr<std::string> skipped = co_await SkipLargeInbox(page->entries.back().key, rows);
+    if (!skipped.ok()) co_return skipped.status();
+    after = *skipped;
     const std::string type(TypeOfKey(after));
     if (seen[type] < most) continue;
     rows.capped = true;
     if (prefix == kQueueRows) rows.by_type[type].inbox_capped = true;
     after = std::max(after, absl::StrCat(prefix, type, ";"));  // the character after the colon
   }
+}
+
+Task<std::string> CensusTaker::SkipLargeInbox(std::string last_key, ShardCensus::Rows& rows) {
+  const std::optional<std::string> actor = IsInboxKey(last_key) ? ActorOfKey(last_key) : std::nullopt;
+  if (!actor.has_value() || rows.rows_of_last_inbox < kRowsOfLargeInbox) co_return last_key;
+  const absl::StatusOr<pb::ActorHead> head = co_await ScanHead(*actor, rows.revision);
+  if (!head.ok()) co_return head.status();
+  if (head->inbox().size() < rows.rows_of_last_inbox) co_return last_key;
+  rows.AddRestOfLastInbox(*head);
+  co_return ActorKeys(*actor).Outbox(UINT64_MAX);
 }
 
 Task<absl::Status> CensusTaker::WakeSuspended(std::string type) {
@@ -130,7 +147,7 @@ Task<absl::Status> CensusTaker::WakeOrUnmark(KeyRecord row) {
   co_return removed.status();
 }
 
-Task<absl::Status> CensusTaker::SearchRetrying() {
+Task<absl::Status> CensusTaker::SearchStuck() {
   const std::string prefix = kQueueRows;
   std::string after = search_after_.value_or(prefix);
   const absl::StatusOr<ScanResult> page = co_await ScanKeys(prefix, after, kSearchedRowsPerTick);
@@ -140,7 +157,7 @@ Task<absl::Status> CensusTaker::SearchRetrying() {
     after = row.key;
     const std::optional<std::string> actor = ActorOfKey(row.key);
     if (!actor.has_value() || !IsInboxKey(row.key)) continue;
-    const absl::Status woken = co_await WakeIfRetrying(*actor, page->revision);
+    const absl::Status woken = co_await WakeIfStuck(*actor, page->revision);
     if (!woken.ok()) co_return woken;
     after = ActorKeys(*actor).Outbox(UINT64_MAX);  // skips the actor's other rows
   }
@@ -149,21 +166,28 @@ Task<absl::Status> CensusTaker::SearchRetrying() {
 }
 
 // Only the owner tells the census, because the head that is read here may be outdated already.
-Task<absl::Status> CensusTaker::WakeIfRetrying(std::string actor, uint64_t min_revision) {
-  // Unlike a read of one key, this scan leaves a quiescent shard as it is.
-  ScanShard scan = ScanOfActorRows(ActorKeys(actor).Head(), /*after=*/std::nullopt, /*limit=*/1);
-  scan.freshness.min_revision = min_revision;
-  const absl::StatusOr<ScanResult> found =
-      co_await ScanWithRetry(env_.router, shard_, scan, env_.router.executor().Now() + kDefaultTimeout);
-  if (!found.ok() || found->entries.empty()) co_return found.status();
-  pb::ActorHead head;
-  const bool retrying = head.ParseFromString(found->entries.front().record.value) && RetryingSince(head.inbox()) != 0;
+Task<absl::Status> CensusTaker::WakeIfStuck(std::string actor, uint64_t min_revision) {
+  const absl::StatusOr<pb::ActorHead> head = co_await ScanHead(actor, min_revision);
+  if (!head.ok()) co_return head.status();
   // An actor that is due is woken anyway, and must keep its place in the backlog.
-  if (!retrying || head.due_ms() <= absl::ToUnixMillis(env_.router.executor().WallTime())) co_return absl::OkStatus();
+  const bool is_due = head->due_ms() <= absl::ToUnixMillis(env_.router.executor().WallTime());
+  if (is_due || StuckMessages(*head) == 0) co_return absl::OkStatus();
   Future<void> wake = owner_.Ask(WakeActor{actor}, kDefaultTimeout);
   // The owner repeats a load that fails, and a damaged actor must not hold up the search.
   (co_await std::move(wake)).IgnoreError();
   co_return absl::OkStatus();
+}
+
+// Unlike a read of one key, this scan leaves a quiescent shard as it is.
+Task<pb::ActorHead> CensusTaker::ScanHead(std::string actor, uint64_t min_revision) const {
+  ScanShard scan = ScanOfActorRows(ActorKeys(actor).Head(), /*after=*/std::nullopt, /*limit=*/1);
+  scan.freshness.min_revision = min_revision;
+  const absl::StatusOr<ScanResult> found =
+      co_await ScanWithRetry(env_.router, shard_, scan, env_.router.executor().Now() + kDefaultTimeout);
+  if (!found.ok()) co_return found.status();
+  pb::ActorHead head;
+  if (!found->entries.empty() && !head.ParseFromString(found->entries.front().record.value)) head.Clear();
+  co_return head;
 }
 
 // After the first count, any replica with the last counted write will do, which leaves a quiescent shard as it is.

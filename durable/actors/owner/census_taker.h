@@ -1,6 +1,6 @@
 // Scans a shard for its ShardCensus: when the term begins, and while the counts are inexact. It tells the catalog which
 // types have stored actors, and has the suspended ones checked again when their hosts change.
-// Once in each term, it has the owner load the actors that wait for a retry, so that the census has them.
+// Once in each term, it has the owner load the actors whose messages are stuck, so that the census has them.
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_CENSUS_TAKER_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_CENSUS_TAKER_H_
 
@@ -35,13 +35,18 @@ class CensusTaker : public Actor<CensusTaker> {
 
  private:
   Task<absl::Status> Count();
-  // Adds the rows with this prefix, but skips the rest of a type that has `most` of them. Gives the rows of each type.
+  // Adds the rows with this prefix, but skips the rest of a type once it has read `most` of them. Gives the number that
+  // it has read of each type.
   Task<std::map<std::string, size_t>> CountRows(std::string prefix, size_t most, ShardCensus::Rows& rows);
+  // If the page ends in a large inbox, counts its rest by the head. Gives the key after which the scan continues.
+  Task<std::string> SkipLargeInbox(std::string last_key, ShardCensus::Rows& rows);
   Task<absl::Status> WakeSuspended(std::string type);
   Task<absl::Status> WakeOrUnmark(KeyRecord row);
   // Searches one page of the queues' rows, so that a large backlog is read at a limited rate.
-  Task<absl::Status> SearchRetrying();
-  Task<absl::Status> WakeIfRetrying(std::string actor, uint64_t min_revision);
+  Task<absl::Status> SearchStuck();
+  Task<absl::Status> WakeIfStuck(std::string actor, uint64_t min_revision);
+  // An empty one if the row is missing or damaged.
+  Task<pb::ActorHead> ScanHead(std::string actor, uint64_t min_revision) const;
   Task<ScanResult> ScanKeys(const std::string& prefix, const std::string& after, size_t limit) const;
 
   const OwnerEnv& env_;
@@ -50,7 +55,7 @@ class CensusTaker : public Actor<CensusTaker> {
   const Address<ShardOwner> owner_;
   bool ticking_ = true;
   bool has_counted_ = false;
-  // The key after which SearchRetrying continues; none once it has finished.
+  // The key after which SearchStuck continues; none once it has finished.
   std::optional<std::string> search_after_ = kQueueRows;
   // The census at the last tick.
   uint64_t writes_ = 0;

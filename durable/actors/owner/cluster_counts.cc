@@ -20,16 +20,20 @@ Task<ClusterCounts> CountActorsOfCluster(Cluster& cluster, const VirtualRouter& 
   ClusterCounts counts;
   // A deposed leader may not know yet.
   std::map<uint32_t, pb::ShardCounts> newest;
+  std::vector<uint64_t> spare_bytes;
   for (Future<pb::NodeCounts>& pending : reports) {
     absl::StatusOr<pb::NodeCounts> report = co_await std::move(pending);
     if (!report.ok()) continue;
-    if (report->has_spare_disk_bytes()) {
-      counts.spare_disk_bytes = std::min(counts.spare_disk_bytes, report->spare_disk_bytes());
-    }
+    if (report->has_spare_disk_bytes()) spare_bytes.push_back(report->spare_disk_bytes());
     for (const pb::StalledWorker& worker : report->stalled_workers()) counts.stalled_workers.push_back(worker);
     for (pb::ShardCounts& shard : *report->mutable_shards()) {
       if (pb::ShardCounts& known = newest[shard.shard()]; shard.term() >= known.term()) known.Swap(&shard);
     }
+  }
+  if (!spare_bytes.empty()) {
+    std::ranges::sort(spare_bytes);
+    counts.spare_disk_bytes = spare_bytes[0];
+    counts.quorum_spare_disk_bytes = spare_bytes[spare_bytes.size() >= 3 ? 1 : 0];
   }
   // Only the shards of one map count, since a parent has the same actors as its children.
   const ShardMap map = router.shard_map();

@@ -18,9 +18,12 @@ class VirtualRouter;
 struct ClusterCounts {
   std::map<std::string, pb::TypeCounts> by_type;
   std::vector<pb::StalledWorker> stalled_workers;
-  uint64_t spare_disk_bytes = UINT64_MAX;  // the least that a node has reported
-  bool counted = false;                    // every shard has reported its counts, which may be capped
-  bool complete = false;                   // every shard was counted in full
+  // The least that a node has reported; UINT64_MAX if none can measure its disk.
+  uint64_t spare_disk_bytes = UINT64_MAX;
+  // The same without the fullest node, if the others are enough for a quorum.
+  uint64_t quorum_spare_disk_bytes = UINT64_MAX;
+  bool counted = false;   // every shard has reported its counts, which may be capped
+  bool complete = false;  // every shard was counted in full
 };
 
 // Asks all nodes at once about the shards that they lead, and merges the reports that arrive in time.

@@ -13,6 +13,8 @@ namespace troupe::durable {
 namespace {
 
 constexpr size_t kMaxWaitingActors = 20'000;
+// Jobs that wait for a rate limit, and suspended actors, may be very many. They get an entry only with so many messages.
+constexpr uint32_t kLeastWaitingMessages = 10;
 // Smaller inboxes get no entry, since their number of messages says enough about them.
 constexpr uint64_t kLeastMeasuredInboxBytes = 512;
 constexpr size_t kMaxMeasuredInboxesOfType = 20'000;
@@ -33,12 +35,21 @@ int64_t ShardCensus::RowCounts::*CounterForKey(std::string_view key) {
 
 uint64_t NotNegative(int64_t count) { return static_cast<uint64_t>(std::max<int64_t>(count, 0)); }
 
-}  // namespace
-
+// When the inbox's first message first failed or was put off. 0 if it has not, or if the inbox is blocked, which has a
+// warning of its own.
 int64_t RetryingSince(const pb::ActorQueue& inbox) {
   if (inbox.size() == 0 || inbox.blocked()) return 0;
   // The heads that release 0.6 has stored have only the second.
   return EarlierTime(inbox.retrying_since_ms(), inbox.failing_since_ms());
+}
+
+}  // namespace
+
+uint32_t StuckMessages(const pb::ActorHead& head) {
+  const pb::ActorQueue& inbox = head.inbox();
+  if (inbox.blocked() || RetryingSince(inbox) != 0) return inbox.size();
+  const bool waits = !inbox.booking().empty() || head.has_suspension();
+  return waits && inbox.size() >= kLeastWaitingMessages ? inbox.size() : 0;
 }
 
 int64_t* ShardCensus::Rows::CounterOf(std::string_view key) {
@@ -53,13 +64,25 @@ void ShardCensus::Rows::AddScanned(const KeyRecord& row) {
   if (inbox_bytes.empty() || inbox_bytes.back().first != *actor) {
     if (!inbox_bytes.empty() && inbox_bytes.back().second < kLeastMeasuredInboxBytes) inbox_bytes.pop_back();
     inbox_bytes.emplace_back(*std::move(actor), 0);
+    rows_of_last_inbox = 0;
   }
   inbox_bytes.back().second += row.record.value.size() + row.left_out_bytes;
+  ++rows_of_last_inbox;
+}
+
+void ShardCensus::Rows::AddRestOfLastInbox(const pb::ActorHead& head) {
+  auto& [actor, bytes] = inbox_bytes.back();
+  const uint32_t size = head.inbox().size();
+  EntryOfType(by_type, TypeOfActor(actor)).inbox += int64_t{size} - static_cast<int64_t>(rows_of_last_inbox);
+  // A head has only the size of the overflow. The scanned rows stand for the messages before that.
+  const uint64_t before_overflow = size - std::min(size, head.overflow().messages());
+  bytes = bytes / rows_of_last_inbox * before_overflow + head.overflow().bytes();
 }
 
 ShardCensus::Waiting ShardCensus::Waiting::Of(const pb::ActorHead& head, int64_t now_ms, size_t queue_limit) {
   Waiting waiting{CountOverdueReminders(head, now_ms), head.inbox().blocked(), IsFlooded(head, queue_limit)};
   waiting.retrying_since_ms = RetryingSince(head.inbox());
+  waiting.stuck_messages = StuckMessages(head);
   for (const pb::ActorReminder& reminder : head.reminders()) {
     if (!IsUnschedulable(reminder)) continue;
     ++waiting.unschedulable_reminders;
@@ -89,6 +112,7 @@ bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
   if (const auto before = type.by_actor.extract(hash)) {
     type.overdue_reminders -= before.mapped().overdue_reminders;
     type.blocked -= before.mapped().blocked ? 1 : 0;
+    type.stuck_messages -= before.mapped().stuck_messages;
     type.unschedulable_reminders -= before.mapped().unschedulable_reminders;
     --waiting_actors_;
   }
@@ -99,9 +123,10 @@ bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
     waiting_capped_ = true;
   } else if (waiting.any()) {
     type.by_actor.emplace(hash, WaitingCounts{waiting.overdue_reminders, waiting.blocked,
-                                              waiting.unschedulable_reminders, waiting.retrying_since_ms});
+                                              waiting.unschedulable_reminders, waiting.retrying_since_ms, waiting.stuck_messages});
     type.overdue_reminders += waiting.overdue_reminders;
     type.blocked += waiting.blocked ? 1 : 0;
+    type.stuck_messages += waiting.stuck_messages;
     type.unschedulable_reminders += waiting.unschedulable_reminders;
     if (waiting.unschedulable_reminders > 0) type.reminder_error = waiting.reminder_error;
     ++waiting_actors_;
@@ -139,7 +164,7 @@ uint64_t ShardCensus::StuckBytes(const std::string& type, const WaitingOfType& w
   if (inboxes == inboxes_.end()) return 0;
   uint64_t bytes = 0;
   for (const auto& [hash, actor] : waiting.by_actor) {
-    if (!actor.blocked && actor.retrying_since_ms == 0) continue;
+    if (actor.stuck_messages == 0) continue;
     const auto inbox = inboxes->second.bytes_by_actor.find(hash);
     if (inbox != inboxes->second.bytes_by_actor.end()) bytes += inbox->second;
   }
@@ -201,6 +226,7 @@ pb::ShardCounts ShardCensus::Report(absl::Time now) const {
     for (const auto& [type, waiting] : waiting_) {
       pb::TypeCounts& counts = types[type];
       counts.set_stuck_bytes(StuckBytes(type, waiting));
+      counts.set_stuck_backlog(waiting.stuck_messages);
       counts.set_backlog(counts.backlog() + waiting.overdue_reminders);
       counts.set_flooded(waiting.flooded);
       counts.set_blocked(waiting.blocked);
@@ -226,6 +252,7 @@ void AddShardCounts(const pb::ShardCounts& shard, std::map<std::string, pb::Type
     sum.set_backlog_capped(sum.backlog_capped() || part.backlog_capped());
     sum.set_backlog_bytes(sum.backlog_bytes() + part.backlog_bytes());
     sum.set_stuck_bytes(sum.stuck_bytes() + part.stuck_bytes());
+    sum.set_stuck_backlog(sum.stuck_backlog() + part.stuck_backlog());
     sum.set_dead_letters(sum.dead_letters() + part.dead_letters());
     sum.set_suspended(sum.suspended() + part.suspended());
     if (sum.flooded().empty()) sum.set_flooded(part.flooded());

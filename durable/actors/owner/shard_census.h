@@ -34,9 +34,8 @@ namespace troupe::durable {
 // Retries are normal operation, so a message is reported only once it has been failing or put off for this long.
 inline constexpr Duration kReportedRetryAge = absl::Minutes(5);
 
-// When the inbox's first message first failed or was put off. 0 if it has not, or if the inbox is blocked, which has a
-// warning of its own.
-int64_t RetryingSince(const pb::ActorQueue& inbox);
+// The size of the inbox if no worker could take its first message now, and otherwise 0.
+uint32_t StuckMessages(const pb::ActorHead& head);
 
 // Thread-safe.
 class ShardCensus {
@@ -52,8 +51,11 @@ class ShardCensus {
     int64_t* CounterOf(std::string_view key);
     // Counts a row that a scan has found. The rows must come in the order of their keys.
     void AddScanned(const KeyRecord& row);
+    // Counts the rest of the inbox whose row was added last, so that the scan can skip it.
+    void AddRestOfLastInbox(const pb::ActorHead& head);
 
     std::vector<std::pair<std::string, uint64_t>> inbox_bytes;  // by actor; only a scan fills it
+    uint64_t rows_of_last_inbox = 0;                            // likewise
     std::map<std::string, RowCounts, std::less<>> by_type;
     uint64_t revision = 0;  // they include no newer write
     uint64_t writes = 0;    // since the term began; a restored row may have an old revision
@@ -66,7 +68,7 @@ class ShardCensus {
   };
 
   // What only an actor's head shows. Such an actor is in the due index, so each new owner loads it.
-  // The CensusTaker wakes the retrying actors, which may not be due for an hour.
+  // The CensusTaker wakes those with stuck messages, which may not be due for an hour.
   struct Waiting {
     static Waiting Of(const pb::ActorHead& head, int64_t now_ms, size_t queue_limit);
 
@@ -76,10 +78,9 @@ class ShardCensus {
     uint16_t unschedulable_reminders = 0;
     std::string_view reminder_error = {};  // points into the head
     int64_t retrying_since_ms = 0;
+    uint32_t stuck_messages = 0;  // not 0 if the inbox is blocked or retried
 
-    bool any() const {
-      return overdue_reminders > 0 || blocked || flooded || unschedulable_reminders > 0 || retrying_since_ms != 0;
-    }
+    bool any() const { return overdue_reminders > 0 || flooded || unschedulable_reminders > 0 || stuck_messages > 0; }
   };
 
   ShardCensus(ShardId shard, uint64_t term, LimitScale scale) : shard_(shard), scale_(scale), term_(term) {}
@@ -109,11 +110,13 @@ class ShardCensus {
     bool blocked = false;
     uint16_t unschedulable_reminders = 0;
     int64_t retrying_since_ms = 0;
+    uint32_t stuck_messages = 0;
   };
   struct WaitingOfType {
     std::unordered_map<uint64_t, WaitingCounts> by_actor;  // by the hash of its name
     uint64_t overdue_reminders = 0;
     uint64_t blocked = 0;
+    uint64_t stuck_messages = 0;
     uint64_t unschedulable_reminders = 0;
     std::string reminder_error;  // the latest
     std::string flooded;         // likewise; its senders retry, so each is noted again

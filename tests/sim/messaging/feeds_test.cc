@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/rows/actor_rows.h"
 #include "durable/actors/turn_services.h"
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/feed_actor.h"
@@ -310,6 +311,57 @@ TEST_F(FeedTest, EachMessageTakesEffectOnceThroughRestartsAndASplit) {
   for (int i = 0; i < kSubjects; ++i) EXPECT_EQ(AwaitState(absl::StrCat("sink:s", i), sum), sum);
   cluster_.RunFor(absl::Seconds(10));
   for (int i = 0; i < kSubjects; ++i) EXPECT_EQ(StateOf(absl::StrCat("sink:s", i)), sum);
+}
+
+// A recovery can lose a message between two actors, since it may keep an older state of one shard than of another.
+class LossyFeedTest : public FeedTest {
+ protected:
+  static constexpr char kTopic[] = "troupe.topic:t";
+  static constexpr char kFeed[] = "troupe.feed:t*c";
+
+  void SetUp() override {
+    FeedTest::SetUp();
+    Connect("n2", kSinks);
+    Feed("add");
+    Append({{"a", "1"}});
+    ASSERT_TRUE(cluster_.Eventually([&] { return Consumer().next() == 2 && Head(kFeed).outbox().size() == 0; }));
+  }
+  // Of the sender's next `count` messages, `target` takes those that it gets for repetitions.
+  void Lose(const std::string& sender, const std::string& target, uint64_t count) {
+    const uint64_t last = Head(sender).outbox().last();
+    EditRow(durable::ActorKeys(target).Mark(sender), [&](std::string& value) {
+      durable::pb::ExpiringRow row;
+      ASSERT_TRUE(row.ParseFromString(value));
+      row.set_mark(last + count);
+      value = row.SerializeAsString();
+    });
+  }
+  void ExpectThatItGoesOn() {
+    Append({{"a", "10"}, {"a", "100"}});
+    cluster_.RunFor(absl::Seconds(5));
+    ASSERT_EQ(Consumer().next(), 2);
+    Append({{"a", "1000"}});
+    EXPECT_TRUE(cluster_.Eventually([&] { return Consumer().next() == 5; }, absl::Seconds(90)));
+    cluster_.RunFor(absl::Seconds(5));
+    EXPECT_EQ(StateOf("sink:a"), "1111");
+    EXPECT_EQ(Consumer().feed().paused(), "");
+  }
+};
+
+TEST_F(LossyFeedTest, ItGoesOnAfterALostRequest) {
+  Lose(kTopic, kFeed, 1);
+  ExpectThatItGoesOn();
+}
+
+TEST_F(LossyFeedTest, ItGoesOnAfterALostReplyWithoutRepeatingThePage) {
+  Lose(kFeed, kTopic, /*count=*/3);
+  ExpectThatItGoesOn();
+}
+
+TEST_F(LossyFeedTest, ItsActorForgetsItsPositionOnceItIsUnused) {
+  ASSERT_TRUE(Head(kFeed).has_state());
+  cluster_.ShiftWallClocks(kMarkRetention + absl::Hours(1));
+  EXPECT_TRUE(cluster_.Eventually([&] { return !Head(kFeed).has_state(); }, absl::Minutes(2)));
 }
 
 }  // namespace

@@ -40,7 +40,11 @@ class TurnServices {
   virtual Future<EventPage> ReadEvents(std::string actor, uint64_t from, size_t limit) = 0;
   virtual Future<ActorNamePage> ListActors(std::string type, std::string token) = 0;
 
-  // These two are for feeds. Whether a durable type has this method, and offers it to clients.
+  // The rest is for feeds.
+  virtual uint32_t ClusterVersion() = 0;
+  // Succeeds if the type is a workflow.
+  virtual absl::Status CheckWorkflow(const std::string& type) = 0;
+  // Whether a durable type has this method, and offers it to clients.
   virtual absl::Status CheckPublicMethod(const std::string& type, const std::string& method) = 0;
   // It fails while a shard has no leader, and for a moment after it has got a new one.
   virtual Future<TypeBacklog> CountBacklog(std::string type) = 0;

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -139,6 +140,16 @@ class NodeTurnServices final : public TurnServices {
     const Instant deadline = router_.executor().Now() + kDefaultTimeout;
     return runner_.Start(durable::ListActors(router_, std::move(type), std::move(token), kDefaultPageEntries, deadline),
                          deadline);
+  }
+
+  uint32_t ClusterVersion() override { return router_.routes().shared_map()->version; }
+
+  absl::Status CheckWorkflow(const std::string& type) override {
+    const std::optional<durable::pb::TypeDeclaration> declared = hosts_.catalog().Get(type);
+    if (declared.has_value() && declared->workflow_keep_ms() != 0) return absl::OkStatus();
+    // This node may have missed the workflow's declaration, and the feed tries again.
+    hosts_.catalog().Reload(kDefaultTimeout).Then([](const absl::Status&) {});
+    return absl::FailedPreconditionError(absl::StrCat("no worker has declared the workflow ", type));
   }
 
   absl::Status CheckPublicMethod(const std::string& type, const std::string& method) override {

@@ -20,6 +20,7 @@
 #include "durable/actors/number_gaps.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/turn_services.h"
+#include "durable/actors/wire_messages.h"
 #include "durable/messaging/backing_messages.h"
 
 namespace troupe {
@@ -40,29 +41,51 @@ constexpr uint64_t kSpareDiskParts = 8;
 constexpr uint32_t kMinSharesOfRoom = 10;
 constexpr Duration kBacklogRetryPause = absl::Milliseconds(500);
 constexpr char kIdWithoutSubject[] = "_";
+constexpr char kExpireFeedReminder[] = "expire";
 
-pb::QueuedMessage MessageForSubject(const pb::FeedPage& request, uint64_t sequence,
+// A restore keeps all parts of the ID, and a rewind changes the epoch. The time tells the record from one of another
+// cluster that has the same number.
+std::string IdOfRecord(const std::string& feed, uint64_t epoch, const messaging::v1::StoredMessage& record,
+                       const std::string& target) {
+  const std::string source = absl::StrCat(feed, " ", epoch, " ", record.time_ms());
+  return durable::FormatMessageId(durable::ShortNameOf(target).value_or(target),
+                                  XXH3_64bits(source.data(), source.size()), record.sequence());
+}
+
+pb::FedPage ContinueAt(const pb::FeedPage& request, uint64_t position) {
+  pb::FedPage fed;
+  fed.set_next(position);
+  fed.set_next_sequence(SequenceAt(request.gaps(), position));
+  return fed;
+}
+
+pb::QueuedMessage MessageForSubject(const std::string& feed, const pb::FeedPage& request,
                                     messaging::v1::StoredMessage stored) {
   pb::QueuedMessage message;
   actor::v1::Call& call = *message.mutable_call();
   call.set_actor(absl::StrCat(request.actor_type(), ":", stored.subject()));
   if (!CheckVirtualName(call.actor()).ok()) call.set_actor(absl::StrCat(request.actor_type(), ":", kIdWithoutSubject));
   call.set_message(request.method());
+  if (request.epoch() != 0) message.set_id(IdOfRecord(feed, request.epoch(), stored, call.actor()));
   // The field for JSON holds only UTF-8, and the dead letter must keep the data.
   const bool is_text = IsUtf8(stored.data());
   if (!is_text || stored.data().empty() || !durable::CheckJson("the data", stored.data()).ok()) {
     message.set_error(
-        absl::StrCat("the data of message ", sequence, " in the topic ", request.topic(), " is not JSON"));
+        absl::StrCat("the data of message ", stored.sequence(), " in the topic ", request.topic(), " is not JSON"));
   }
   (is_text ? call.mutable_json() : call.mutable_protobuf())->swap(*stored.mutable_data());
   return message;
 }
 
-// The state's type is a placeholder, since the state never changes.
-class FeedActor : public DurableActor<pb::FedPage> {
+class FeedActor : public DurableActor<pb::StoredFeed> {
  public:
   // An error pauses the feed, and is the reason that its topic shows.
   Task<pb::FedPage> Handle(pb::FeedPage request, Context& context) {
+    if (request.epoch() == state().epoch()) {
+      // A recovery may have taken messages from the topic that were sent already.
+      const uint64_t reached = std::min(PositionOf(request.gaps(), state().next_sequence()), request.last() + 1);
+      if (reached > request.next()) co_return ContinueAt(request, reached);
+    }
     TurnServices& services = durable::PrivilegedTurn(context).services();
     if (absl::Status offered = services.CheckPublicMethod(request.actor_type(), request.method()); !offered.ok()) {
       co_return offered;
@@ -86,16 +109,22 @@ class FeedActor : public DurableActor<pb::FedPage> {
     co_return SendPage(request, *page, context);
   }
 
+  // Nothing tells this actor that its feed has ended.
+  void Handle(pb::ExpireFeed expire, Context& context) {
+    const absl::Time expires = absl::FromUnixMillis(state().sent_ms()) + kMarkRetention;
+    if (context.Now() >= expires) return ClearState();
+    context.RemindAt(kExpireFeedReminder, expires, expire);
+  }
+
  private:
   absl::StatusOr<pb::FedPage> SendPage(const pb::FeedPage& request, const EventPage& page, Context& context) {
-    pb::FedPage fed;
     // Retention may have deleted the next messages.
-    fed.set_next(std::clamp(page.first, request.next(), request.last() + 1));
-    if (fed.next() > request.next()) {
+    uint64_t next = std::clamp(page.first, request.next(), request.last() + 1);
+    if (next > request.next()) {
       static LogLimit limit;
       LOG_IF(WARNING, limit.NextWithoutTimer() != 0)
-          << "retention has deleted " << fed.next() - request.next() << " messages before "
-          << QuotedExcerpt(context.self()) << " could deliver them; raise the topic's limits";
+          << "retention has deleted " << next - request.next() << " messages before " << QuotedExcerpt(context.self())
+          << " could deliver them; raise the topic's limits";
     }
     size_t bytes = 0;
     for (const actor::v1::Event& event : page.events) {
@@ -106,18 +135,28 @@ class FeedActor : public DurableActor<pb::FedPage> {
       if (!stored.ParseFromString(event.protobuf())) {
         return absl::DataLossError(absl::StrCat("message ", sequence, " cannot be parsed"));
       }
-      pb::QueuedMessage message = MessageForSubject(request, sequence, std::move(stored));
-      const bool is_first = bytes == 0;
+      stored.set_sequence(sequence);
+      stored.set_time_ms(event.time_ms());
+      pb::QueuedMessage message = MessageForSubject(context.self(), request, std::move(stored));
       const uint64_t size = message.ByteSizeLong();
+      if (bytes != 0 && bytes + size > kMaxFedBytes) break;
       bytes += size;
-      fed.set_next(event.sequence());
-      if (!is_first && bytes > kMaxFedBytes) break;
       durable::PrivilegedTurn(context).Send(std::move(message));
-      fed.set_next(event.sequence() + 1);
+      next = event.sequence() + 1;
       --allowance_.messages;
       allowance_.bytes -= std::min(allowance_.bytes, size);
     }
+    const pb::FedPage fed = ContinueAt(request, next);
+    if (request.may_repeat()) RememberPage(request, fed, context);
     return fed;
+  }
+
+  void RememberPage(const pb::FeedPage& request, const pb::FedPage& fed, Context& context) {
+    if (state().epoch() == 0) context.RemindAfter(kExpireFeedReminder, kMarkRetention, pb::ExpireFeed());
+    pb::StoredFeed& feed = mutable_state();
+    feed.set_epoch(request.epoch());
+    feed.set_next_sequence(fed.next_sequence());
+    feed.set_sent_ms(absl::ToUnixMillis(context.Now()));
   }
 
   // What it may send before it counts the backlog again. The last page may exceed the bytes.
@@ -154,7 +193,7 @@ absl::StatusOr<FeedRoom> RoomForFeeds(const std::string& type, const TypeBacklog
 }
 
 void AddFeedActor(App& app) {
-  app.Virtual<FeedActor, Internal<pb::FeedPage>>(kFeedActorType, VirtualOptions{.dispatch = Dispatch()});
+  app.Virtual<FeedActor, Internal<pb::FeedPage>, Internal<pb::ExpireFeed>>(kFeedActorType, VirtualOptions{.dispatch = Dispatch()});
 }
 
 std::string FeedActorName(const std::string& topic, const std::string& consumer) {

@@ -1,12 +1,15 @@
 #include "durable/messaging/topic_feeds.h"
 
 #include <algorithm>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/number_gaps.h"
+#include "durable/actors/turn_services.h"
 #include "durable/messaging/feed_actor.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
 
 namespace troupe {
@@ -14,6 +17,7 @@ namespace {
 
 constexpr char kResumeFeedsReminder[] = "feeds";
 constexpr Duration kFeedRetryPause = absl::Seconds(2);
+constexpr Duration kFeedPageTimeout = absl::Minutes(1);
 
 }  // namespace
 
@@ -56,7 +60,7 @@ void TopicFeeds::OnResponse(const actor::v1::Response& response) {
       return context_.RemindAfter(kResumeFeedsReminder, kFeedRetryPause, internal::v1::ResumeFeeds());
     }
     feed.clear_paused();
-    consumer.set_next(SequenceAt(topic_.gaps(), fed.next()));
+    consumer.set_next(fed.next_sequence() != 0 ? fed.next_sequence() : SequenceAt(topic_.gaps(), fed.next()));
     RequestPageIfBehind(consumer);
   }
 }
@@ -86,7 +90,15 @@ void TopicFeeds::RequestPageIfBehind(Topic::Consumer& consumer) {
   page.set_actor_type(feed.actor_type());
   page.set_method(feed.method());
   page.set_feeds(static_cast<uint32_t>(std::ranges::count_if(topic_.consumers(), &Topic::Consumer::has_feed)));
-  context_.Request(FeedActorName(topic_.topic(), consumer.name()), page, feed.epoch());
+  page.set_epoch(feed.epoch());
+  // Below this version, a recovery would use sequence numbers again, and a feed's actor may forget its position.
+  page.set_may_repeat(durable::PrivilegedTurn(context_).services().ClusterVersion() >= kNumberFloorVersion);
+  const std::string actor = FeedActorName(topic_.topic(), consumer.name());
+  if (page.may_repeat()) {
+    context_.Request(actor, page, feed.epoch(), kFeedPageTimeout);
+  } else {
+    context_.Request(actor, page, feed.epoch());
+  }
   feed.set_busy(true);
 }
 

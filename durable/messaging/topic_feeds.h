@@ -5,6 +5,9 @@
 // once, so each message does too. The cursor is the only position, so lag, rewinding and deletion work as for any
 // consumer. A rewind gives the feed a new `epoch`, which is the request's tag, so the reply in flight is then ignored.
 //
+// A recovery can lose a request or a reply, so a request has a timeout, and is then repeated. The feed's actor knows
+// how far it has come in the epoch, and answers a repetition without sending the page again.
+//
 // Read next: feed_actor.h.
 #ifndef TROUPE_DURABLE_MESSAGING_TOPIC_FEEDS_H_
 #define TROUPE_DURABLE_MESSAGING_TOPIC_FEEDS_H_

@@ -137,7 +137,8 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         feed = ("topic", "feed", "log", "sum", "--to=counter", "--method=Add")
         self.cli(*feed, code=NO, says="log")
         self.cli("topic", "create", "log")
-        self.cli(*feed[:-1], code=USAGE, says="needs --to=TYPE and --method=METHOD")
+        self.cli(*feed[:-2], code=USAGE, says="needs --to=TYPE")
+        self.cli(*feed[:-1], code=USAGE, says="needs a method")
         self.assertEqual(self.cli(*feed), "OK  consumer sum of topic log now feeds counter\n")
         target = {"to": "counter", "method": "Add"}
         self.assertEqual(self.objects(*feed), [{"topic": "log", "consumer": "sum", **target, "created": False}])
@@ -156,6 +157,15 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         self.cli("topic", "append", "log", "{}")
         self.cli("topic", "feed", "log", "a\x1b[2J", "--to=countr", "--method=Add", says="nearest: counter")
         line = "Feed\ta\\x1b[2J calls Add of countr:SUBJECT; paused: "
+        node.wait_until("the feed is paused", lambda: line in self.cli("topic", "describe", "log"))
+
+    def test_a_feed_without_a_method_is_for_a_workflow(self):
+        self.cli("topic", "create", "log")
+        self.cli("topic", "append", "log", "{}")
+        feed = ("topic", "feed", "log", "c", "--to=order")
+        self.assertEqual(self.cli(*feed), "OK  consumer c of topic log now feeds order\n")
+        self.cli(*feed, "--method=Add", code=REFUSED, says="already feeds the workflow order")
+        line = "Feed\tc starts the run order:SUBJECT; paused: no worker has declared the workflow order"
         node.wait_until("the feed is paused", lambda: line in self.cli("topic", "describe", "log"))
 
     def test_an_append_with_a_key_is_made_once(self):

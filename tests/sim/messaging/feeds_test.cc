@@ -93,6 +93,7 @@ TEST_F(FeedTest, EachMessageGoesToTheActorOfItsSubjectInOrder) {
 }
 
 TEST_F(FeedTest, AnInvalidTargetIsRefused) {
+  Connect("n1", kSinks);
   Connect("n2", R"(types { name: "cache" methods { name: "add" } })");
   for (const char* type : {"", "sink:a", "troupe.topic", "cache"}) EXPECT_EQ(Feed("add", type), "INVALID_ARGUMENT");
   EXPECT_EQ(Feed(""), "INVALID_ARGUMENT");
@@ -233,6 +234,18 @@ TEST_F(SmallDiskFeedTest, RecordsStayInTheTopicUntilWorkersTakeThemAlsoAfterARes
   EXPECT_EQ(Consumer().feed().paused(), "");
 }
 
+TEST_F(SmallDiskFeedTest, TheInputsOfRunsThatWaitForAWorkerCountToo) {
+  Connect("n2", R"(types { name: "order" durable: true workflow_keep_ms: 3600000 })").Kill();
+  AppendLarge(300, 300);
+  ASSERT_EQ(Feed("", "order"), "created: true");
+  cluster_.RunFor(absl::Seconds(20));
+  EXPECT_THAT(CountRows("h{order:"), AllOf(testing::Gt(0), testing::Le(kMostQueued)));
+  EXPECT_THAT(Consumer().feed().paused(), HasSubstr("of the spare disk space"));
+  RestartAll();
+  cluster_.RunFor(absl::Seconds(20));
+  EXPECT_LE(CountRows("h{order:"), kMostQueued);
+}
+
 TEST_F(SmallDiskFeedTest, ManyFeedsShareTheLimit) {
   AppendLarge(40, 1);
   for (int i = 0; i < 10; ++i) {
@@ -260,6 +273,16 @@ TEST_F(FeedTest, ItPausesWithAWarningUntilItsTypeOffersItsMethod) {
   EXPECT_EQ(AwaitState("sink:a", "1"), "1");
   cluster_.Eventually([&] { return Warnings().empty(); });
   EXPECT_THAT(Warnings(), IsEmpty());
+}
+
+TEST_F(FeedTest, WithoutAMethodItPausesUnlessItsTypeIsAWorkflow) {
+  EXPECT_EQ(Feed(""), "created: true");
+  Append({{"a", "1"}});
+  const FakeWorker& worker = Connect("n2", R"(types { name: "sink" durable: true methods { name: "start" } })");
+  cluster_.RunFor(absl::Seconds(10));
+  EXPECT_EQ(Consumer().feed().paused(),
+            "no worker has declared the workflow sink, and a feed to an actor type needs a method");
+  EXPECT_EQ(worker.turns, 0);
 }
 
 TEST_F(FeedTest, ARewindDeliversAgainAndADeletionEndsTheFeed) {

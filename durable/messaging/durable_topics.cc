@@ -200,6 +200,13 @@ void AppendToIncarnation(const BackingActors& topics, api::AppendRequest request
   topics.Write(request.topic(), append, timeout, std::move(explain), std::move(call));
 }
 
+// False for a type that is known only by its stored actors, as after a restore, because those may be runs.
+bool IsPlainActorType(const std::string& type, const durable::HostDirectory& hosts) {
+  if (hosts.FindLocal(type) != nullptr) return true;
+  const std::optional<pb::TypeDeclaration> declared = hosts.catalog().Get(type);
+  return declared.has_value() && declared->workflow_keep_ms() == 0 && !declared->messages().empty();
+}
+
 // An unknown type is accepted, so that a program can create its feed before its worker has connected.
 absl::Status CheckFeedTarget(const api::CreateFeedRequest& request, const durable::HostDirectory& hosts) {
   const std::string& type = request.actor_type();
@@ -210,8 +217,11 @@ absl::Status CheckFeedTarget(const api::CreateFeedRequest& request, const durabl
   if (!hosts.IsDurable(type).value_or(true)) {
     return MalformedRequest(absl::StrCat("the actor type ", type, " is not durable, so a feed cannot send to it"));
   }
-  if (!request.method().empty() && request.method().size() <= kMaxMethodNameBytes) return absl::OkStatus();
-  return MalformedRequest(absl::StrCat("a feed's method has a name of 1 to ", kMaxMethodNameBytes, " bytes"));
+  if (request.method().empty() && IsPlainActorType(type, hosts)) {
+    return MalformedRequest(absl::StrCat("the actor type ", type, " is not a workflow, so its feed needs a method"));
+  }
+  if (request.method().size() <= kMaxMethodNameBytes) return absl::OkStatus();
+  return MalformedRequest(absl::StrCat("a feed's method has a name of at most ", kMaxMethodNameBytes, " bytes"));
 }
 
 bool IsDeletedTopic(const std::string& state) {

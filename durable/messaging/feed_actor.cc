@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <string>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -42,6 +43,23 @@ constexpr uint32_t kMinSharesOfRoom = 10;
 constexpr Duration kBacklogRetryPause = absl::Milliseconds(500);
 constexpr char kIdWithoutSubject[] = "_";
 constexpr char kExpireFeedReminder[] = "expire";
+constexpr char kStartRunMessage[] = "start";
+
+bool StartsRuns(const pb::FeedPage& request) { return request.method().empty(); }
+
+absl::Status CheckTarget(const pb::FeedPage& request, TurnServices& services) {
+  if (!StartsRuns(request)) return services.CheckPublicMethod(request.actor_type(), request.method());
+  const absl::Status declared = services.CheckWorkflow(request.actor_type());
+  if (declared.ok()) return declared;
+  return {declared.code(), absl::StrCat(declared.message(), ", and a feed to an actor type needs a method")};
+}
+
+// A run that waits for a worker has one small message in its inbox. Its input is in its state, which nothing measures.
+void AddInputsOfRuns(TypeBacklog& backlog, uint64_t input_bytes) {
+  if (backlog.messages == UINT64_MAX) return;
+  backlog.bytes += backlog.messages * input_bytes;
+  backlog.stuck_bytes += backlog.stuck_messages * input_bytes;
+}
 
 // A restore keeps all parts of the ID, and a rewind changes the epoch. The time tells the record from one of another
 // cluster that has the same number.
@@ -65,13 +83,15 @@ pb::QueuedMessage MessageForSubject(const std::string& feed, const pb::FeedPage&
   actor::v1::Call& call = *message.mutable_call();
   call.set_actor(absl::StrCat(request.actor_type(), ":", stored.subject()));
   if (!CheckVirtualName(call.actor()).ok()) call.set_actor(absl::StrCat(request.actor_type(), ":", kIdWithoutSubject));
-  call.set_message(request.method());
+  call.set_message(StartsRuns(request) ? kStartRunMessage : request.method());
   if (request.epoch() != 0) message.set_id(IdOfRecord(feed, request.epoch(), stored, call.actor()));
   // The field for JSON holds only UTF-8, and the dead letter must keep the data.
   const bool is_text = IsUtf8(stored.data());
   if (!is_text || stored.data().empty() || !durable::CheckJson("the data", stored.data()).ok()) {
     message.set_error(
         absl::StrCat("the data of message ", stored.sequence(), " in the topic ", request.topic(), " is not JSON"));
+  } else if (StartsRuns(request)) {
+    stored.set_data(absl::StrCat(R"({"input":)", stored.data(), "}"));
   }
   (is_text ? call.mutable_json() : call.mutable_protobuf())->swap(*stored.mutable_data());
   return message;
@@ -87,13 +107,12 @@ class FeedActor : public DurableActor<pb::StoredFeed> {
       if (reached > request.next()) co_return ContinueAt(request, reached);
     }
     TurnServices& services = durable::PrivilegedTurn(context).services();
-    if (absl::Status offered = services.CheckPublicMethod(request.actor_type(), request.method()); !offered.ok()) {
-      co_return offered;
-    }
+    if (absl::Status offered = CheckTarget(request, services); !offered.ok()) co_return offered;
     if (allowance_.messages == 0 || allowance_.bytes == 0 || context.Now() - counted_at_ > kMaxBacklogCountAge) {
-      const absl::StatusOr<TypeBacklog> backlog = co_await services.CountBacklog(request.actor_type());
+      absl::StatusOr<TypeBacklog> backlog = co_await services.CountBacklog(request.actor_type());
       // This passes with the next election, so it is no reason to report the feed as paused.
       if (!backlog.ok()) co_return context.RetryLater(kBacklogRetryPause, durable::CauseOf(backlog.status()));
+      if (StartsRuns(request)) AddInputsOfRuns(*backlog, state().record_bytes());
       allowance_ = {};
       counted_at_ = context.Now();
       const absl::StatusOr<FeedRoom> room = RoomForFeeds(request.actor_type(), *backlog);
@@ -126,6 +145,7 @@ class FeedActor : public DurableActor<pb::StoredFeed> {
           << "retention has deleted " << next - request.next() << " messages before " << QuotedExcerpt(context.self())
           << " could deliver them; raise the topic's limits";
     }
+    size_t sent = 0;
     size_t bytes = 0;
     for (const actor::v1::Event& event : page.events) {
       // Later events may be from after a deletion of the topic.
@@ -139,7 +159,8 @@ class FeedActor : public DurableActor<pb::StoredFeed> {
       stored.set_time_ms(event.time_ms());
       pb::QueuedMessage message = MessageForSubject(context.self(), request, std::move(stored));
       const uint64_t size = message.ByteSizeLong();
-      if (bytes != 0 && bytes + size > kMaxFedBytes) break;
+      if (sent != 0 && bytes + size > kMaxFedBytes) break;
+      ++sent;
       bytes += size;
       durable::PrivilegedTurn(context).Send(std::move(message));
       next = event.sequence() + 1;
@@ -147,16 +168,17 @@ class FeedActor : public DurableActor<pb::StoredFeed> {
       allowance_.bytes -= std::min(allowance_.bytes, size);
     }
     const pb::FedPage fed = ContinueAt(request, next);
-    if (request.may_repeat()) RememberPage(request, fed, context);
+    if (request.may_repeat()) RememberPage(request, fed, bytes / std::max<size_t>(sent, 1), context);
     return fed;
   }
 
-  void RememberPage(const pb::FeedPage& request, const pb::FedPage& fed, Context& context) {
+  void RememberPage(const pb::FeedPage& request, const pb::FedPage& fed, uint64_t record_bytes, Context& context) {
     if (state().epoch() == 0) context.RemindAfter(kExpireFeedReminder, kMarkRetention, pb::ExpireFeed());
     pb::StoredFeed& feed = mutable_state();
     feed.set_epoch(request.epoch());
     feed.set_next_sequence(fed.next_sequence());
     feed.set_sent_ms(absl::ToUnixMillis(context.Now()));
+    feed.set_record_bytes(std::max(record_bytes, feed.record_bytes() - feed.record_bytes() / 8));
   }
 
   // What it may send before it counts the backlog again. The last page may exceed the bytes.

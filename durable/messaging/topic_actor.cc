@@ -20,6 +20,7 @@
 #include "durable/messaging/message_index.h"
 #include "durable/messaging/topic_feeds.h"
 #include "durable/messaging/topic_retention.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe {
 namespace {
@@ -224,6 +225,10 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
   absl::StatusOr<api::CreateFeedResponse> Handle(const api::CreateFeedRequest& request, Context& context) {
     if (absl::Status valid = CheckConsumerName(request.consumer()); !valid.ok()) return valid;
     if (!TopicExists(state())) return Missing(context);
+    if (request.method().empty()) {
+      const absl::Status allowed = RequireVersion(MapOf(context).version(), kWorkflowVersion, "a feed to a workflow");
+      if (!allowed.ok()) return allowed;
+    }
     const absl::StatusOr<int> index = FindOrAddConsumer(request.consumer());
     if (!index.ok()) return index.status();
     api::TopicInfo::Consumer& consumer = *mutable_state().mutable_consumers(*index);

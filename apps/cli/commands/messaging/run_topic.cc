@@ -45,7 +45,9 @@ std::string FeedJson(const TopicInfo::Feed& feed) {
 
 std::string FeedText(const TopicInfo::Consumer& consumer) {
   const TopicInfo::Feed& feed = consumer.feed();
-  return absl::StrCat(Escaped(consumer.name()), " calls ", Escaped(feed.method()), " of ", Escaped(feed.actor_type()),
+  const std::string action =
+      feed.method().empty() ? " starts the run " : absl::StrCat(" calls ", Escaped(feed.method()), " of ");
+  return absl::StrCat(Escaped(consumer.name()), action, Escaped(feed.actor_type()),
                       ":SUBJECT", feed.paused().empty() ? "" : "; paused: " + Harmless(feed.paused()));
 }
 
@@ -310,13 +312,11 @@ ExitCode DeleteTopicConsumer(CommandCall call) {
 
 ExitCode CreateTopicFeed(CommandCall call) {
   const Invocation& invocation = call.invocation;
-  if (!invocation.Has("--to") || !invocation.Has("--method")) {
-    return UsageError(call, "feed needs --to=TYPE and --method=METHOD");
-  }
+  if (!invocation.Has("--to")) return UsageError(call, "feed needs --to=TYPE");
   const std::string& name = invocation.arguments[0].text;
   const std::string& consumer = invocation.arguments[1].text;
   const std::string type = invocation.ValuesOf("--to").back();
-  const std::string method = invocation.ValuesOf("--method").back();
+  const std::string method = invocation.Has("--method") ? invocation.ValuesOf("--method").back() : "";
   const absl::StatusOr<bool> created =
       call.messaging->topic(name).Feed(consumer, type, method, invocation.settings.timeout);
   if (!created.ok()) {
@@ -409,8 +409,8 @@ Command DefineTopic() {
                 {"--limit", "N", "read: exit after N messages; with --consumer, use this instead of head",
                  Argument::Kind::kNumber},
                 {"--follow", "", "read: keep printing new messages until Ctrl-C"},
-                {"--to", "TYPE", "feed: the durable actor type that gets the messages"},
-                {"--method", "METHOD", "feed: the method that gets each message's data as its JSON argument"}},
+                {"--to", "TYPE", "feed: the durable actor type or workflow that gets the messages"},
+                {"--method", "METHOD", "feed: the actors' method that gets each message's data as its JSON argument"}},
       .subcommands = subcommands,
       .summary_column = 34,
       .summary = "manage durable topics, append messages and read them",
@@ -424,7 +424,8 @@ Command DefineTopic() {
           "consumer before you delete its cursor, or it starts again at the oldest message.\n\n"
           "A feed is a consumer that the cluster runs. It sends each message once, and in order, to the\n"
           "actor TYPE:SUBJECT, or to TYPE:_ if the subject is missing or no valid ID. Data that is not JSON\n"
-          "becomes a dead letter of that actor. Repeating the command has no effect.",
+          "becomes a dead letter of that actor. A feed to a workflow has no --method, and starts the run\n"
+          "TYPE:SUBJECT with the data as its input. Repeating the command has no effect.",
       .examples =
           "topic list\n"
           "topic describe orders\n"
@@ -435,6 +436,7 @@ Command DefineTopic() {
           "topic read orders --from=100 --limit=10\n"
           "topic read orders --consumer=billing --follow -o json\n"
           "topic feed orders mail --to=mailer --method=send\n"
+          "topic feed orders checkout --to=order\n"
           "topic seek orders billing end\n"
           "topic delete-consumer orders billing"};
 }

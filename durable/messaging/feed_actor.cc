@@ -211,11 +211,13 @@ absl::StatusOr<FeedRoom> RoomForFeeds(const std::string& type, const TypeBacklog
                      " or more of the spare disk space, with inboxes that are stuck: repair those, or add space");
   }
   const uint64_t ready_room = std::min(kMaxFedBacklogBytes, most_ready_bytes) - ready_bytes;
-  return FeedRoom{.messages = kMaxFedBacklog - ready_messages, .bytes = std::min(ready_room, most_bytes - backlog.bytes)};
+  return FeedRoom{.messages = kMaxFedBacklog - ready_messages,
+                  .bytes = std::min(ready_room, most_bytes - backlog.bytes)};
 }
 
 void AddFeedActor(App& app) {
-  app.Virtual<FeedActor, Internal<pb::FeedPage>, Internal<pb::ExpireFeed>>(kFeedActorType, VirtualOptions{.dispatch = Dispatch()});
+  app.Virtual<FeedActor, Internal<pb::FeedPage>, Internal<pb::ExpireFeed>>(kFeedActorType,
+                                                                           VirtualOptions{.dispatch = Dispatch()});
 }
 
 std::string FeedActorName(const std::string& topic, const std::string& consumer) {

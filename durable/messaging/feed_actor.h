@@ -1,6 +1,6 @@
 // The actor that runs a feed. For each request of its topic, it reads a page of messages, and sends each to the durable
-// actor of its subject, or starts that subject's run with it. It has an outbox of its own, so a slow target does not delay appends.
-// Read first: topic_feeds.h.
+// actor of its subject, or starts that subject's run with it. It has an outbox of its own, so a slow target does not
+// delay appends. Read first: topic_feeds.h.
 #ifndef TROUPE_DURABLE_MESSAGING_FEED_ACTOR_H_
 #define TROUPE_DURABLE_MESSAGING_FEED_ACTOR_H_
 

@@ -72,9 +72,8 @@ void AddFeedWarnings(const LagReport& report, std::vector<Problem>& warnings) {
   for (const PausedFeed& feed : report.paused_feeds) {
     warnings.push_back({.summary = absl::StrCat("the feed ", Quoted(feed.consumer), " of the topic ",
                                                 Quoted(feed.topic), " is paused: ", feed.reason),
-                        .remedy =
-                            "remove that cause, usually by starting or adding workers, and it resumes by itself; "
-                            "to end the feed, run `troupe topic delete-consumer TOPIC CONSUMER`"});
+                        .remedy = "remove that cause, usually by starting or adding workers, and it resumes by itself; "
+                                  "to end the feed, run `troupe topic delete-consumer TOPIC CONSUMER`"});
   }
   if (const uint64_t others = report.paused_feed_count - report.paused_feeds.size(); others > 0) {
     warnings.push_back({.summary = Counted(others, "more feed is", "more feeds are") + " paused",

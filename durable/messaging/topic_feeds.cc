@@ -27,8 +27,9 @@ absl::StatusOr<bool> TopicFeeds::Create(Topic::Consumer& consumer, const messagi
     if (feed.actor_type() == request.actor_type() && feed.method() == request.method()) return false;
     const std::string target =
         feed.method().empty() ? "the workflow " : absl::StrCat("the method ", QuotedExcerpt(feed.method()), " of ");
-    return absl::AlreadyExistsError(absl::StrCat("the consumer ", QuotedExcerpt(consumer.name()), " already feeds ", target,
-                                                 feed.actor_type(), ": delete that consumer, or use another name"));
+    return absl::AlreadyExistsError(absl::StrCat("the consumer ", QuotedExcerpt(consumer.name()), " already feeds ",
+                                                 target, feed.actor_type(),
+                                                 ": delete that consumer, or use another name"));
   }
   if (std::ranges::count_if(topic_.consumers(), &Topic::Consumer::has_feed) >= kMaxFeeds) {
     return absl::OutOfRangeError(

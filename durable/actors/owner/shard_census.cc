@@ -13,7 +13,8 @@ namespace troupe::durable {
 namespace {
 
 constexpr size_t kMaxWaitingActors = 20'000;
-// Jobs that wait for a rate limit, and suspended actors, may be very many. They get an entry only with so many messages.
+// Jobs that wait for a rate limit, and suspended actors, may be very many. They get an entry only with so many
+// messages.
 constexpr uint32_t kLeastWaitingMessages = 10;
 // Smaller inboxes get no entry, since their number of messages says enough about them.
 constexpr uint64_t kLeastMeasuredInboxBytes = 512;
@@ -122,8 +123,9 @@ bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
   if (waiting.any() && waiting_actors_ + kept_free >= kMaxWaitingActors * scale_.memory) {
     waiting_capped_ = true;
   } else if (waiting.any()) {
-    type.by_actor.emplace(hash, WaitingCounts{waiting.overdue_reminders, waiting.blocked,
-                                              waiting.unschedulable_reminders, waiting.retrying_since_ms, waiting.stuck_messages});
+    type.by_actor.emplace(hash,
+                          WaitingCounts{waiting.overdue_reminders, waiting.blocked, waiting.unschedulable_reminders,
+                                        waiting.retrying_since_ms, waiting.stuck_messages});
     type.overdue_reminders += waiting.overdue_reminders;
     type.blocked += waiting.blocked ? 1 : 0;
     type.stuck_messages += waiting.stuck_messages;

@@ -24,7 +24,9 @@ class BacklogBytesTest : public ::testing::Test {
     AddShardCounts(census_.Report(absl::UnixEpoch()), by_type);
     return by_type[type];
   }
-  Bytes BytesOf(const std::string& type) const { return {CountsOf(type).backlog_bytes(), CountsOf(type).stuck_bytes()}; }
+  Bytes BytesOf(const std::string& type) const {
+    return {CountsOf(type).backlog_bytes(), CountsOf(type).stuck_bytes()};
+  }
 
   ShardCensus census_{/*shard=*/1, /*term=*/1, LimitScale()};
 };

@@ -47,8 +47,8 @@ std::string FeedText(const TopicInfo::Consumer& consumer) {
   const TopicInfo::Feed& feed = consumer.feed();
   const std::string action =
       feed.method().empty() ? " starts the run " : absl::StrCat(" calls ", Escaped(feed.method()), " of ");
-  return absl::StrCat(Escaped(consumer.name()), action, Escaped(feed.actor_type()),
-                      ":SUBJECT", feed.paused().empty() ? "" : "; paused: " + Harmless(feed.paused()));
+  return absl::StrCat(Escaped(consumer.name()), action, Escaped(feed.actor_type()), ":SUBJECT",
+                      feed.paused().empty() ? "" : "; paused: " + Harmless(feed.paused()));
 }
 
 std::string TopicJson(const TopicInfo& topic) {

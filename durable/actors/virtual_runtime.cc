@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -142,11 +141,10 @@ class NodeTurnServices final : public TurnServices {
                          deadline);
   }
 
-  uint32_t ClusterVersion() override { return router_.routes().shared_map()->version; }
+  uint32_t ClusterVersion() override { return hosts_.ClusterVersion(); }
 
   absl::Status CheckWorkflow(const std::string& type) override {
-    const std::optional<durable::pb::TypeDeclaration> declared = hosts_.catalog().Get(type);
-    if (declared.has_value() && declared->workflow_keep_ms() != 0) return absl::OkStatus();
+    if (hosts_.catalog().WorkflowKeepOf(type) != 0) return absl::OkStatus();
     // This node may have missed the workflow's declaration, and the feed tries again.
     hosts_.catalog().Reload(kDefaultTimeout).Then([](const absl::Status&) {});
     return absl::FailedPreconditionError(absl::StrCat("no worker has declared the workflow ", type));

@@ -13,8 +13,7 @@ namespace troupe::durable {
 namespace {
 
 constexpr size_t kMaxWaitingActors = 20'000;
-// Jobs that wait for a rate limit, and suspended actors, may be very many. They get an entry only with so many
-// messages.
+// Very many actors may wait for a rate limit, or be suspended. They get an entry only if they have so many messages.
 constexpr uint32_t kLeastWaitingMessages = 10;
 // Smaller inboxes get no entry, since their number of messages says enough about them.
 constexpr uint64_t kLeastMeasuredInboxBytes = 512;

@@ -92,6 +92,8 @@ std::optional<pb::QueuedMessage> Outbox::TakeDirectOutcome() {
 
 void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
   if (message.withdrawal() != pb::QueuedMessage::NONE) direct_.Forbid(message.call().actor());
+  // A recovery may have set this actor back, and its targets would drop a new message that has an old number.
+  if (queue_.status().last() < record_.number_floor()) queue_.mutable_status().set_last(record_.number_floor());
   message.set_sent_ms(now.wall_ms);
   if (message.has_tag()) ExpectOutcome(record_, message);
   if (message.timeout_ms() != 0) requests_.Open(message, TimeoutOutcomeOf(message), now);

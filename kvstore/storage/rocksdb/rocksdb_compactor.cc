@@ -29,6 +29,9 @@ constexpr uint64_t kMaxMeasuredBytes = 256 << 20;
 constexpr uint64_t kRowOverheadBytes = 16;
 // Less is not worth rewriting a table.
 constexpr uint64_t kMinDeletedRangeBytes = 8 << 10;
+// The limits of a small level 0. Writes stall at 36 tables.
+constexpr size_t kSmallLevel0Tables = 16;
+constexpr uint64_t kSmallLevel0Bytes = 16 << 20;
 // Every key of both stores begins with a letter.
 constexpr char kAfterAllKeys[] = "\xff";
 // Confirming deletions is slow in the log store, whose memtable is sorted for each lookup.
@@ -190,11 +193,28 @@ bool Compactor::has_backlog() const {
 }
 
 bool Compactor::has_small_level0() const {
-  constexpr size_t kMaxTables = 16;  // writes stall at 36
-  constexpr uint64_t kMaxBytes = 16 << 20;
   rocksdb::ColumnFamilyMetaData metadata;
   db_.GetColumnFamilyMetaData(&metadata);
-  return metadata.levels[0].files.size() < kMaxTables && metadata.levels[0].size < kMaxBytes;
+  return metadata.levels[0].files.size() < kSmallLevel0Tables && metadata.levels[0].size < kSmallLevel0Bytes;
+}
+
+absl::Status Compactor::MergeWithinLevel0() {
+  rocksdb::ColumnFamilyMetaData metadata;
+  db_.GetColumnFamilyMetaData(&metadata);
+  const rocksdb::LevelMetaData& level0 = metadata.levels[0];
+  if (level0.files.size() < kSmallLevel0Tables || level0.size >= kSmallLevel0Bytes) return absl::OkStatus();
+  CompactionStep step{.output_level = 0};
+  for (const rocksdb::SstFileMetaData& table : level0.files) {  // the newest first
+    if (table.being_compacted || table.relative_filename == merged_in_level0_) break;
+    // RocksDB 7.8 orders level 0 by each table's last sequence number. That of an ingested table can be above those in
+    // the memtable, so the merged rows would hide newer ones. The newest input must therefore come from a flush.
+    const bool may_be_ingested = table.smallest_seqno == table.largest_seqno;
+    if (!step.inputs.empty() || !may_be_ingested) step.inputs.push_back(table.relative_filename);
+  }
+  if (step.inputs.size() < 2) return absl::OkStatus();
+  const absl::StatusOr<std::vector<std::string>> paths = Run(db_, step);
+  if (paths.ok() && !paths->empty()) merged_in_level0_ = std::filesystem::path(paths->front()).filename();
+  return paths.status();
 }
 
 absl::Status Compactor::SetAutoCompaction(bool enabled) {

@@ -38,6 +38,9 @@ class Compactor {
   absl::Status SetTargetTableBytes(uint64_t bytes);
   absl::Status Flush();
 
+  // If level 0 has too many tables to count as small, but few bytes, merges them into one table of that level. Earlier
+  // results are left out, so each row is rewritten once.
+  absl::Status MergeWithinLevel0();
   // Flushes and rewrites the whole instance, if that at least halves it and the live rows fit the budget. This works
   // however large the tables are.
   absl::Status CompactIfMostlyDeleted();
@@ -69,6 +72,7 @@ class Compactor {
   rocksdb::SequenceNumber measured_at_ = 0;
   uint64_t measured_bytes_ = 0;
   std::set<std::string> damaged_tables_;  // SplitTablesAround would otherwise rewrite them in vain on every call
+  std::string merged_in_level0_;          // the table that MergeWithinLevel0 wrote last
 };
 
 }  // namespace troupe

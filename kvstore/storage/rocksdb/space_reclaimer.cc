@@ -54,13 +54,16 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, con
   const uint64_t spare = std::min(SpareBytes(log_use, reserve), SpareBytes(state_use, reserve));
   // Where RocksDB compacts by itself, a pass could rewrite a large store to free very little.
   bool reclaim = policy_->Tick(room, automatic ? UINT64_MAX : spare) || (demand.wants_compaction && !automatic);
-  // Each split flushes a few tiny tables. Merging those rewrites the whole level below them, which would add to the
-  // split's peak, and mostly copy rows that the next splits replace anyway.
-  const bool postponed = automatic && demand.replaces_states && states_.has_small_level0();
+  // Each split flushes a few tiny tables that span the keys of all shards. Compacting those rewrites the whole level
+  // below them, which would add to the split's peak, and would cost a doubling more the more shards it splits. So they
+  // are only merged with each other until the last split has ended.
+  const bool may_postpone = automatic && demand.replaces_states;
+  // A failure of one stage must not keep the others from freeing space.
+  absl::Status status = may_postpone ? states_.MergeWithinLevel0() : absl::OkStatus();
+  const bool postponed = may_postpone && states_.has_small_level0();
 
   const std::vector<DeletedRange> in_shared_tables = dropped_tables_.DeleteUnread();
-  // A failure of one stage must not keep the others from freeing space.
-  absl::Status status = states_.SetTargetTableBytes(TargetTableBytes(state_use, reserve));
+  status.Update(states_.SetTargetTableBytes(TargetTableBytes(state_use, reserve)));
   status.Update(logs_.SetTargetTableBytes(std::max(TargetTableBytes(log_use, reserve), kMinLogTableBytes)));
   status.Update(logs_.SetAutoCompaction(automatic));
   status.Update(states_.SetAutoCompaction(automatic && !postponed));

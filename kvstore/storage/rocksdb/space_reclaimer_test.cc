@@ -2,9 +2,12 @@
 
 #include <atomic>
 #include <optional>
+#include <string>
+#include <string_view>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/storage/testing/stores_fixture.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -135,6 +138,69 @@ TEST_F(SpaceReclaimerTest, CompactionsWaitForASplitOnlyWhileLittleElseIsWritten)
   for (int i = 0; i < kKeys; ++i) Put(i);
   ASSERT_TRUE(stores_.states->Flush().ok());
   EXPECT_TRUE(compacts({.replaces_states = true}));
+}
+
+// Writes to the store as a series of splits does, beside other shards whose rows are in the last level.
+class SeriesOfSplitsTest : public SpaceReclaimerTest {
+ protected:
+  void SetUp() override {
+    capacity_ = 100'000 * kMiB;
+    for (int i = 0; i < kKeys / 4; ++i) Put(i);
+    ASSERT_TRUE(stores_.state_db->CompactRange({}, nullptr, nullptr).ok());
+    TickDuringSplits();
+  }
+
+  void TickDuringSplits() {
+    ASSERT_EQ(reclaimer_->Tick(DiskRoom::kEnough, kReserve, {.replaces_states = true}), absl::OkStatus());
+    YieldUntil("RocksDB has compacted what it may", [this] {
+      const rocksdb::Options options = stores_.state_db->GetOptions();
+      return options.disable_auto_compactions || TablesInLevel0() < options.level0_file_num_compaction_trigger;
+    });
+  }
+  // The table has an applied point and a history row, so it spans the keys of all shards.
+  void FlushChild(StateId child) {
+    const KeyWrite row{.key = "change", .value = RandomBytes(100'000), .revision = 1, .kind = SystemKind::kHistory};
+    Apply({.writes = {row}, .applied = At(1)}, child);
+    ASSERT_TRUE(stores_.states->Flush().ok());
+  }
+  int TablesInLevel0() {
+    std::string tables;
+    CHECK(stores_.state_db->GetProperty("rocksdb.num-files-at-level0", &tables));
+    return std::stoi(tables);
+  }
+  uint64_t Count(std::string_view counter) {
+    for (const auto& [name, count] : stores_.states->counts()) {
+      if (name == counter) return count;
+    }
+    LOG(FATAL) << "there is no counter " << counter;
+  }
+};
+
+TEST_F(SeriesOfSplitsTest, CompactionsWriteNoMoreThanTheSplitsHaveFlushed) {
+  const uint64_t flushed = Count("flush_bytes_written"), compacted = Count("compaction_bytes_written");
+  for (uint64_t child = 2; child < 2 + 96; ++child) {
+    FlushChild(StateId(child));
+    if (child % 4 == 0) TickDuringSplits();
+    ASSERT_LT(TablesInLevel0(), 20);
+  }
+  EXPECT_LE(Count("compaction_bytes_written") - compacted, Count("flush_bytes_written") - flushed);
+}
+
+TEST_F(SeriesOfSplitsTest, TablesThatAreIngestedBeforeTheNextFlushHideNoWrite) {
+  constexpr StateId kImported(100);
+  for (int round = 0; round < 3; ++round) {
+    const std::string value = absl::StrCat("round ", round);
+    Apply({.writes = {{"counter", "old", 1}}});
+    for (uint64_t child = 2; child < 10; ++child) FlushChild(StateId(child));
+    Apply({.writes = {{"counter", value, 2}}});
+    // These tables overlap, so they land in level 0.
+    for (int i = 0; i < 10; ++i) ASSERT_TRUE(stores_.states->Import(kImported, {.writes = {{"key", "v", 1}}}).ok());
+    ASSERT_GE(TablesInLevel0(), 16);
+    TickDuringSplits();
+    ASSERT_LT(TablesInLevel0(), 16);
+    ASSERT_EQ(stores_.states->Flush(), absl::OkStatus());
+    EXPECT_EQ(stores_.states->Read(kState, {"counter"}, kDisk).value().records.at(0).value().value, value);
+  }
 }
 
 TEST_F(SpaceReclaimerTest, ScansStepOverDeletedRowsOnlyUntilTheNextPass) {

@@ -187,6 +187,8 @@ LONG = [
     Step("proxies", actions.proxies, "test partitions", about="HAProxy, nginx and Caddy in front of three nodes"),
     Step("broken-link", process_tests("broken_link"), "test partitions",
          about="a link between two nodes fails; it needs an idle machine"),
+    Step("many-nodes", process_tests("many_nodes"),
+         about="36 nodes start at once on two cores, and none is declared dead; it needs an idle machine"),
     Step("kubernetes", actions.kubernetes, "test go partitions etcd",
          about="kube-apiserver and its storage tests, against the etcd endpoint of three nodes"),
     Step("etcd-clients", actions.etcd_clients, "test go partitions etcd etcd_clients",

@@ -834,6 +834,23 @@ TEST_F(ReplicaPartsTest, AFailedTransferDoesNotBlockWritesAgainAtOnce) {
   EXPECT_EQ(blocked, "xxxxxxxxxx..........xxxxx");
 }
 
+TEST_F(ReplicaPartsTest, AfterAFailedTransferTheSuccessorMustHaveEveryCommittedEntry) {
+  Lead();
+  LeaderTransfer transfer(kId, peers_);
+  const std::vector all = {Id(1), Id(2), Id(3)}, self_and_third = {Id(1), Id(3)};
+  const DesiredPlacement only_second_may_lead{all, Id(1), self_and_third};
+  EXPECT_EQ(peers_.SyncOf(raft_, Id(2), now_), FollowerSync::kUpToDate);
+  ASSERT_EQ(raft_.Propose(EncodeCommand(0, {})).refusal, raft::Refusal::kNone);
+  Acknowledge(3);
+  EXPECT_EQ(peers_.SyncOf(raft_, Id(2), now_), FollowerSync::kInSync);
+  EXPECT_TRUE(transfer.IsPlanned(raft_, only_second_may_lead, now_));
+
+  transfer.TransferTo(raft_, Id(3), now_);
+  EXPECT_FALSE(transfer.IsPlanned(raft_, only_second_may_lead, now_));
+  Acknowledge(2);
+  EXPECT_TRUE(transfer.IsPlanned(raft_, only_second_may_lead, now_));
+}
+
 }  // namespace
 
 }  // namespace troupe::replica

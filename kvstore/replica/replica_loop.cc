@@ -97,7 +97,7 @@ void Replica::ServeChanges(Context& context) {
 void Replica::DriveRaft(Context& context) {
   Parts& p = *parts_;
   const Instant now = context.Now();
-  p.transfer.TransferTo(*p.raft, p.membership.Advance(*p.raft, p.state.applied(), now));
+  p.transfer.TransferTo(*p.raft, p.membership.Advance(*p.raft, p.state.applied(), now), now);
   UpdateClock(now);
   PublishTerm();
   while (p.raft->HasReady()) {

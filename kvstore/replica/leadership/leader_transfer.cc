@@ -24,7 +24,7 @@ void LeaderTransfer::Tick(raft::Raft& raft, const DesiredPlacement& desired, Ins
   if (stopping_) return;
   const bool fit = peers_.IsFit(raft, raft.options().id, now);
   if (fit) TickPreferred(raft, desired, now);
-  if (!fit || hangs) TransferTo(raft, Successor(raft, desired, TransferReason::kUnfit, now));
+  if (!fit || hangs) TransferTo(raft, Successor(raft, desired, TransferReason::kUnfit, now), now);
 }
 
 void LeaderTransfer::LeaveIfAsked(raft::Raft& raft, const DesiredPlacement& desired, Instant now) {
@@ -33,17 +33,14 @@ void LeaderTransfer::LeaveIfAsked(raft::Raft& raft, const DesiredPlacement& desi
     // Raft refuses a transfer to kNobody.
     (void)raft.TransferLeadership(Successor(raft, desired, TransferReason::kStopping, now));
   } else if (desired.IsDrained(raft.options().id)) {
-    TransferTo(raft, Successor(raft, desired, TransferReason::kDrained, now));
+    TransferTo(raft, Successor(raft, desired, TransferReason::kDrained, now), now);
   }
 }
 
-void LeaderTransfer::TransferTo(raft::Raft& raft, raft::ReplicaId successor) {
-  if (successor == raft::kNobody) return;
-  // An attempt in this term has failed or is still running. The successor's disk may hang, and then it lacks entries.
-  if (attempt_term_ == raft.term() &&
-      (peers_.ticks() - attempt_tick_ < kTransferRetryTicks || raft.progress().at(successor).match < raft.commit())) {
-    return;
-  }
+void LeaderTransfer::TransferTo(raft::Raft& raft, raft::ReplicaId successor, Instant now) {
+  if (successor == raft::kNobody || peers_.SyncOf(raft, successor, now) > RequiredOfSuccessor(raft)) return;
+  // An attempt in this term has failed or is still running.
+  if (attempt_term_ == raft.term() && peers_.ticks() - attempt_tick_ < kTransferRetryTicks) return;
   if (raft.TransferLeadership(successor) != raft::Refusal::kNone) return;
   attempt_term_ = raft.term();
   attempt_tick_ = peers_.ticks();
@@ -65,8 +62,8 @@ void LeaderTransfer::TickPreferred(raft::Raft& raft, const DesiredPlacement& des
   const bool ready = PrefersAnother(raft, desired, now) && peers_.IsInSync(raft, desired.leader, now);
   preferred_ready_ticks_ = ready ? preferred_ready_ticks_ + 1 : 0;
   if (preferred_ready_ticks_ < kPreferredReadyTicks + shard_ % 64) return;
-  // A replica whose disk hangs looks caught up, but lacks the last entries.
-  if (raft.progress().at(desired.leader).match < raft.commit()) return;
+  // A replica whose disk hangs still counts as in sync for a moment, but lacks the last entries.
+  if (peers_.SyncOf(raft, desired.leader, now) != FollowerSync::kUpToDate) return;
   preferred_ready_ticks_ = 0;
   (void)raft.TransferLeadership(desired.leader);
 }
@@ -83,17 +80,15 @@ bool LeaderTransfer::DiskHangs(const raft::Raft& raft) {
   return disk_stuck_ticks_ >= kDiskHangTicks;
 }
 
+// If an attempt has failed in this term, its successor may have had a hung disk, or no space for the few entries that
+// it lacked.
+FollowerSync LeaderTransfer::RequiredOfSuccessor(const raft::Raft& raft) const {
+  return attempt_term_ == raft.term() ? FollowerSync::kUpToDate : FollowerSync::kInSync;
+}
+
 raft::ReplicaId LeaderTransfer::Successor(const raft::Raft& raft, const DesiredPlacement& desired,
                                           TransferReason reason, Instant now) const {
-  GroupStatus group = peers_.Group(raft, now);
-  // An attempt has failed in this term, perhaps because its successor has no space for the few entries that it lacks.
-  // So the next successor must have every committed entry.
-  if (attempt_term_ == raft.term()) {
-    for (MemberStatus& member : group.members) {
-      if (member.id != group.leader && raft.progress().at(member.id).match < raft.commit()) member.caught_up = false;
-    }
-  }
-  return ChooseSuccessor(group, desired, reason);
+  return ChooseSuccessor(peers_.Group(raft, now, RequiredOfSuccessor(raft)), desired, reason);
 }
 
 }  // namespace troupe::replica

@@ -19,7 +19,7 @@ class LeaderTransfer {
   // The part of Tick that should not wait for one: hands over if the node is stopping or drained.
   void LeaveIfAsked(raft::Raft& raft, const DesiredPlacement& desired, Instant now);
   // Hands over at once, unless `successor` is kNobody. A transfer blocks writes, so retries are spaced out.
-  void TransferTo(raft::Raft& raft, raft::ReplicaId successor);
+  void TransferTo(raft::Raft& raft, raft::ReplicaId successor, Instant now);
 
   void SetStopping() { stopping_ = true; }
   bool stopping() const { return stopping_; }
@@ -30,6 +30,7 @@ class LeaderTransfer {
   bool PrefersAnother(const raft::Raft& raft, const DesiredPlacement& desired, Instant now) const;
   void TickPreferred(raft::Raft& raft, const DesiredPlacement& desired, Instant now);
   bool DiskHangs(const raft::Raft& raft);
+  FollowerSync RequiredOfSuccessor(const raft::Raft& raft) const;
   raft::ReplicaId Successor(const raft::Raft& raft, const DesiredPlacement& desired, TransferReason reason,
                             Instant now) const;
 

@@ -84,12 +84,13 @@ FollowerSync PeerTracker::SyncOf(const raft::Raft& raft, raft::ReplicaId peer, I
   const raft::Progress& progress = found->second;
   if (progress.state == raft::Progress::State::kSnapshot) return FollowerSync::kNeedsSnapshot;
   const bool keeps_up = KeepsUp(raft, peer, progress.match);
+  const FollowerSync in_sync = progress.match < raft.commit() ? FollowerSync::kInSync : FollowerSync::kUpToDate;
   // A replica that repairs its state sends nothing, but its node vouches for it, and its log may be complete.
-  if (keeps_up && !quiescent_ && SentWithin(peer, kResponsiveTicks)) return FollowerSync::kInSync;
+  if (keeps_up && !quiescent_ && SentWithin(peer, kResponsiveTicks)) return in_sync;
   // Raft does not know of a snapshot that the follower has asked for by itself, but the follower's node reports it.
   const auto space = host_.beats == nullptr ? nullptr : host_.beats->SpaceOf(NodeOf(peer), now);
   if (space != nullptr && space->HasTransferOf(shard_)) return FollowerSync::kNeedsSnapshot;
-  return keeps_up ? FollowerSync::kInSync : FollowerSync::kBehind;
+  return keeps_up ? in_sync : FollowerSync::kBehind;
 }
 
 Beats::DiskNews PeerTracker::NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const {
@@ -101,20 +102,20 @@ bool PeerTracker::IsFit(const raft::Raft& raft, raft::ReplicaId member, Instant 
   return NodeNews(raft, member, now).fit();
 }
 
-GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now) const {
+GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now, FollowerSync required) const {
   GroupStatus group{.leader = raft.options().id};
   const auto add = [&](raft::ReplicaId id, bool voter) {
     const bool self = id == group.leader;
     const auto progress = raft.progress().find(id);
     const bool lags =
         progress != raft.progress().end() && progress->second.match + kMaxEntriesBehind < raft.log().last_index();
-    const FollowerSync sync = self ? FollowerSync::kInSync : SyncOf(raft, id, now);
+    const FollowerSync sync = self ? FollowerSync::kUpToDate : SyncOf(raft, id, now);
     const bool needs_snapshot = sync == FollowerSync::kNeedsSnapshot;
     const auto space = needs_snapshot && host_.beats != nullptr ? host_.beats->SpaceOf(NodeOf(id), now) : nullptr;
     group.members.push_back({.id = id,
                              .voter = voter,
                              .responsive = sync != FollowerSync::kSilent,
-                             .caught_up = sync == FollowerSync::kInSync,
+                             .caught_up = sync <= required,
                              .fit = IsFit(raft, id, now),
                              .lags = lags,
                              .needs_snapshot = needs_snapshot,
@@ -165,7 +166,7 @@ std::vector<CopyState> PeerTracker::Report(const raft::Raft& raft, Instant now) 
       {.node = NodeOf(raft.options().id), .voter = true, .in_sync = true, .ready = stable}};
   for (const auto& [peer, progress] : raft.progress()) {
     const FollowerSync sync = SyncOf(raft, peer, now);
-    const bool in_sync = sync == FollowerSync::kInSync;
+    const bool in_sync = sync <= FollowerSync::kInSync;
     replicas.push_back({.node = NodeOf(peer),
                         .voter = raft.configuration().IsVoter(peer),
                         .in_sync = in_sync,

@@ -14,7 +14,9 @@
 namespace troupe::replica {
 
 // The one judgement of a follower, which `status`, moves, splits, the pacer and the choice of a successor all read.
+// The best comes first.
 enum class FollowerSync : uint8_t {
+  kUpToDate,       // it is in sync, and has every committed entry
   kInSync,         // the shard could commit with it at once: it lacks few entries or only new ones, and takes entries
   kBehind,         // it lacks more, or has stopped taking entries, as on a full or hung disk
   kNeedsSnapshot,  // the leader's log no longer reaches back to it, or it has asked for a snapshot by itself
@@ -41,13 +43,13 @@ class PeerTracker {
   bool IsResponsive(raft::ReplicaId peer, Instant now) const;
   FollowerSync SyncOf(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const;
   bool IsInSync(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const {
-    return SyncOf(raft, peer, now) == FollowerSync::kInSync;
+    return SyncOf(raft, peer, now) <= FollowerSync::kInSync;
   }
   // Whether the member's node should lead shards.
   bool IsFit(const raft::Raft& raft, raft::ReplicaId member, Instant now) const;
 
-  // Only a leader may call these.
-  GroupStatus Group(const raft::Raft& raft, Instant now) const;
+  // Only a leader may call these. A member counts as caught up if it is at least as good as `required`.
+  GroupStatus Group(const raft::Raft& raft, Instant now, FollowerSync required = FollowerSync::kInSync) const;
   VoterSpace Space(const raft::Raft& raft, Instant now) const;
   std::vector<FollowerPosition> Positions(const raft::Raft& raft, Instant now) const;
   std::vector<CopyState> Report(const raft::Raft& raft, Instant now) const;

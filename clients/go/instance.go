@@ -56,6 +56,9 @@ func (i *typedInstance[S]) load(invocation *actorv1.Invocation) (err error) {
 // decodeState does not start from Initial, or a deleted map entry would come back.
 func decodeState[S any](text string) (*S, error) {
 	state := new(S)
+	if _, none := any(state).(*None); none && text == noState {
+		return state, nil
+	}
 	return state, jsonvalue.UnmarshalState(text, state)
 }
 

@@ -21,7 +21,13 @@ func encodeOptional(name string, value any) (string, error) {
 	return encodeJSON(name, value)
 }
 
+// noState is the text of the state None. Each attempt of a step has that state, so it bypasses the encoder and the decoder.
+const noState = "{}"
+
 func encodeState(state any, stored string) (string, error) {
+	if _, none := state.(*None); none {
+		return noState, nil
+	}
 	return encodedOrInvalid(jsonvalue.EncodeState(state, stored))
 }
 

@@ -1237,6 +1237,7 @@ type CreateFeedRequest struct {
 	// durable. The feed waits while the type is unknown.
 	ActorType string `protobuf:"bytes,3,opt,name=actor_type,json=actorType,proto3" json:"actor_type,omitempty"`
 	// It gets the message's data as its JSON argument. Data that is not JSON becomes a dead letter of that actor.
+	// If it is empty, the type must be a workflow, and each message starts its subject's run, with the data as the input.
 	Method        string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

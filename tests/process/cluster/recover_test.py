@@ -211,7 +211,8 @@ class RecoverTest(node.NodeTest):
 
         def feed_one_each(subject):
             troupe(*(f"topic append {topic} '{{\"n\": 1}}' --subject={subject}" for topic in topics))
-            node.wait_until("each feed has delivered", lambda: f'"{len(topics)}"' in troupe(f"ask counter:{subject} Get"))
+            ask = f"ask counter:{subject} Get"
+            node.wait_until("each feed has delivered", lambda: f'"{len(topics)}"' in troupe(ask))
 
         n1, n2 = self.form(2, "--shards=4", "--replicas=1")
         node.wait_until("each node has two shards", lambda: status(n1).balanced and len(

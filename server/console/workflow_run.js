@@ -28,7 +28,7 @@ export async function readRun({actor, is_run: isRun}) {
 
 const value = (json) => jsonBrief(json || 'null');
 const bad = (...text) => h('span', {class: 'bad'}, text);
-export const errorText = ({code, type, message}) => `${CODES[code]}${type && ` (${type})`}${message && `: ${message}`}`;
+export const errorText = ({code, type, message}) => `${CODES[code]}${message && `: ${message}`}${type && ` (${type})`}`;
 
 function deadline(ms) {
   const seconds = (ms - Date.now()) / 1000;

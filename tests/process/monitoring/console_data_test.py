@@ -177,7 +177,7 @@ async def trip(flow, note):
         self.worker = python_worker.start(self, self.n1, order_workflow.SOURCE + self.STORE + self.TRIP)
 
     def ask(self, actor, message, argument):
-        call = actor_pb2.Call(actor=actor, message=message, json=json.dumps(argument))
+        call = actor_pb2.Call(actor=actor, message=message, json=json.dumps(argument, ensure_ascii=False))
         self.n1.actors.Ask(call, timeout=node.DEADLINE)
 
     def test_a_run_shows_its_steps_its_wait_and_its_result(self):
@@ -230,7 +230,7 @@ async def trip(flow, note):
     def test_a_failed_run_is_retried(self):
         self.ask("bill:1", "start", {"input": MARKUP})
         self.open("actor/bill:1")
-        self.find("#run-error", "FAILED_PRECONDITION (FailedPreconditionError): " + MARKUP)
+        self.find("#run-error", f"FAILED_PRECONDITION: {MARKUP} (FailedPreconditionError)")
         self.check_appearance("workflow-failed")
         self.find("#from-entry").send_keys("7", Keys.ENTER)
         self.find("#repeat-now").send_keys(Keys.ENTER)

@@ -194,7 +194,7 @@ TEST_F(WorkflowCommandsTest, DescribesChildrenWithdrawalsAndCompensations) {
       "Run\torder:17\nStatus\trunning\n"
       "Cancel\trequested, but 1 open step compensates for an error, which only troupe actor delete order:17 stops\n"
       "Progress\t0.5\nParent\ttrip:1\nInput\t{\"n\":1}\nStarted\t1970-01-01T00:00:01.000Z\n"
-      "Entry\t0\tcall\tshop.pay\tfailed\t1970-01-01T00:00:02.000Z\tFAILED_PRECONDITION (Declined): no\n"
+      "Entry\t0\tcall\tshop.pay\tfailed\t1970-01-01T00:00:02.000Z\tFAILED_PRECONDITION: no (Declined)\n"
       "Entry\t1\tcall\tshop.ship\tcancelled, withdrawn, may have run\t1970-01-01T00:00:02.000Z\tCANCELLED\n"
       "Entry\t2\tsignal\tgo\treplaced\t1970-01-01T00:00:02.000Z\t-\n"
       "Entry\t3\tchild\trefund:a\twaiting, compensates\t-\t-\n"

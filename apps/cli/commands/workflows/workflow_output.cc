@@ -279,8 +279,8 @@ JsonObject RunJson(const std::string& actor) {
 }
 
 std::string RunErrorText(const WorkflowRun::Error& error) {
-  return absl::StrCat(RunErrorCodeName(error), error.type().empty() ? "" : " (" + error.type() + ")",
-                      error.message().empty() ? "" : ": ", error.message());
+  return absl::StrCat(RunErrorCodeName(error), error.message().empty() ? "" : ": ", error.message(),
+                      error.type().empty() ? "" : " (" + error.type() + ")");
 }
 
 std::string RunStatusName(WorkflowRun::Status status) {

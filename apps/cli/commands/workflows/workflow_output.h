@@ -14,7 +14,7 @@ namespace troupe {
 
 // An object that begins with the members "type" and "id" of the run TYPE:ID.
 JsonObject RunJson(const std::string& actor);
-// As in "NOT_FOUND (NoSuchCard): the card has expired". It is not escaped.
+// As in "NOT_FOUND: the card has expired (CardDeclined)". It is not escaped.
 std::string RunErrorText(const actor::v1::Run::Error& error);
 // As in "running".
 std::string RunStatusName(actor::v1::Run::Status status);

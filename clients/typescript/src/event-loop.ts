@@ -12,7 +12,19 @@ export interface EventLoop {
   containRejections<T>(work: () => Promise<T>): Promise<T>;
 }
 
+interface Rejection {
+  reason: object;
+  preventDefault(): void;
+}
+
 const MAX_IDLE_MICROTASKS = 10_000;
+
+/** The errors that workflows' functions have got from their handles. */
+export const workflowErrors = new WeakSet<object>();
+
+function ignoreWorkflowError(rejection: Rejection): void {
+  if (workflowErrors.has(rejection.reason)) rejection.preventDefault();
+}
 
 export let eventLoop: EventLoop = {
   // A background tab may delay a timer by a minute.
@@ -24,8 +36,12 @@ export let eventLoop: EventLoop = {
       idle = activity() === last ? idle + 1 : 0;
     }
   },
-  // A browser only reports them.
-  containRejections: (work) => work(),
+  // A browser only reports them, and cannot tell whose they are. A step's error is no fault of the page.
+  containRejections(work) {
+    const scope = globalThis as { addEventListener?(type: string, listener: (event: Rejection) => void): void };
+    scope.addEventListener?.("unhandledrejection", ignoreWorkflowError);
+    return work();
+  },
 };
 
 export function useEventLoop(replacement: EventLoop): void {

@@ -4,6 +4,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
 import { invalid, runErrorOf, TroupeError, WorkflowCancelledError } from "./errors.js";
+import { workflowErrors } from "./event-loop.js";
 import type { RunCommand_MakeSchema } from "./gen/troupe/actor/v1/host_pb.js";
 import { Run_Entry_Kind as Kind } from "./gen/troupe/actor/v1/virtual_pb.js";
 import { fromJson, toJson } from "./json.js";
@@ -214,9 +215,12 @@ export class RunFlow implements Flow {
     const { error, cancellation = 0 } = entry.outcome ?? {};
     this.isCompensating = true;
     this.unconfirmedCancellation = Math.max(this.unconfirmedCancellation, cancellation);
-    if (error && cancellation === 0) return (entry.error ??= runErrorOf(error));
-    const message = `the run was cancelled at ${describeEntry(entry)}`;
-    return (entry.error ??= new WorkflowCancelledError(message, error?.mayHaveRun));
+    entry.error ??=
+      error && cancellation === 0
+        ? runErrorOf(error)
+        : new WorkflowCancelledError(`the run was cancelled at ${describeEntry(entry)}`, error?.mayHaveRun);
+    workflowErrors.add(entry.error);
+    return entry.error;
   }
 
   /** Tells the node that the function has got its cancellation. */

@@ -128,7 +128,7 @@ class RunMachine {
 
   // run_retry.cc
   absl::Status CheckRetry(std::optional<uint32_t> from_entry) const;
-  void Rewind(uint32_t end);
+  void Rewind(std::optional<uint32_t> from_entry, int64_t now_ms);
 
   const std::string name_;
   pb::StoredRun stored_;

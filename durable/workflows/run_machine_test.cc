@@ -232,6 +232,28 @@ TEST_F(StartedRunTest, ASecondCancellationThatWasStoredIsIgnored) {
   EXPECT_EQ(machine().stored().cancels(), 1U);
 }
 
+TEST_F(StartedRunTest, ARetryKeepsACancellation) {
+  Replay(Call(0));
+  machine().Cancel(/*withdraw=*/false, kNow);
+  Answer(0, "");
+  Replay("commands { fail { error { code: 9 } unhandled: 0 } }");
+  ASSERT_EQ(Retry(), "");
+  EXPECT_THAT(Replay(Call(0)), testing::IsEmpty());
+  Replay("commands { raised: 1 } commands { fail { error { code: 9 } } }");
+  ASSERT_EQ(Retry(/*from_entry=*/0), "");
+  EXPECT_THAT(Replay(Call(0)), testing::IsEmpty()) << "the rewind has dropped the entry that had the cancellation";
+}
+
+TEST_F(StartedRunTest, ARewindMovesTheFunctionsTimeToThePresent) {
+  Replay(Call(0) + "commands { make { entry: 1 kind: SLEEP until_ms: 1 } }");
+  Answer(0, "1");
+  for (const uint32_t from_entry : {1U, 0U}) {
+    Replay("commands { fail { error { code: 9 } } }");
+    ASSERT_EQ(machine().Retry(from_entry, /*now_ms=*/5000), absl::OkStatus());
+    EXPECT_EQ(from_entry == 1 ? Describe().entries(0).done_ms() : machine().log().beginning().time_ms(), 5000);
+  }
+}
+
 TEST_F(StartedRunTest, ACompensationThatHasFailedCanBeRetried) {
   Replay(Call(0, "argument_hash: 1 compensates: true"));
   Answer(0, "");
@@ -244,7 +266,8 @@ TEST_F(StartedRunTest, AFullRunRefusesDataButCanStillCompensate) {
   Replay(Call(0) + Call(1) + Call(2) + "commands { make { entry: 3 kind: SIGNAL name: 'go' } }");
   Answer(0, large);
   Answer(1, large);
-  ASSERT_TRUE(machine().Signal("fill", std::string(kMaxRunDataBytes - machine().log().bytes() - 4, '1'), kNow).ok());
+  const size_t space = kMaxRunDataBytes - machine().log().bytes();
+  ASSERT_TRUE(machine().Signal("fill", std::string(space - 4, '1'), kNow).ok());
   Answer(2, "1");
   EXPECT_TRUE(absl::IsOutOfRange(machine().Signal("other", "1", kNow).status()));
   EXPECT_TRUE(machine().Signal("go", "1", kNow).ok());
@@ -254,7 +277,7 @@ TEST_F(StartedRunTest, AFullRunRefusesDataButCanStillCompensate) {
   EXPECT_TRUE(run.entries(1).error().may_have_run());
   EXPECT_EQ(run.entries(2).result_json(), "1");
   EXPECT_GT(stored_.pages(), 1U);
-  Replay("commands { restart { input_json: '" + std::string(400'000, '1') + "1' } }");
+  Replay("commands { restart { input_json: '" + std::string(500'000, '1') + "' } }");
   EXPECT_EQ(Describe().epoch(), 0U) << "the unread signal and the input do not fit together";
 }
 

@@ -41,8 +41,11 @@ class RunArgument {
 
 absl::Status ApplyStart(RunMachine& machine, const RunMessage& message) {
   RunArgument argument(message);
-  if (absl::Status valid = argument.Check({"input"}, R"({"input": VALUE})"); !valid.ok()) return valid;
-  return machine.Start(argument.fields().JsonOrNull("input"), message.id, message.accepted_ms);
+  const bool retries = argument.fields().Flag("retry");
+  if (absl::Status valid = argument.Check({"input", "retry"}, R"({"input": VALUE})"); !valid.ok()) return valid;
+  absl::Status started = machine.Start(argument.fields().JsonOrNull("input"), message.id, message.accepted_ms);
+  if (!started.ok() || !retries || machine.stored().status() != actor::v1::Run::FAILED) return started;
+  return machine.Retry(/*from_entry=*/std::nullopt, message.accepted_ms);
 }
 
 absl::StatusOr<bool> ApplySignal(RunMachine& machine, const RunMessage& message) {
@@ -99,6 +102,10 @@ absl::StatusOr<bool> ApplyRunMessage(RunMachine& machine, const RunMessage& mess
   const absl::Status status = message.method == "start" ? ApplyStart(machine, message) : ApplyRetry(machine, message);
   if (!status.ok()) return status;
   return true;
+}
+
+void AddRetryToStart(std::string& json) {
+  if (json.ends_with('}')) json.insert(json.size() - 1, R"(,"retry":true)");
 }
 
 void ApplyStepDone(RunMachine& machine, const std::string& json, int64_t now_ms) {

@@ -8,10 +8,25 @@
 #include "support/text.h"
 
 namespace troupe::durable {
+namespace {
+
+// 0 if no cancellation has ended an entry.
+uint32_t NewestCancellationOf(const RunLog& log) {
+  uint32_t newest = 0;
+  for (const uint32_t entry : log.finished()) newest = std::max(newest, log.entries()[entry].outcome->cancellation());
+  return newest;
+}
+
+}  // namespace
 
 absl::Status RunMachine::Retry(std::optional<uint32_t> from_entry, int64_t now_ms) {
   if (absl::Status allowed = CheckRetry(from_entry); !allowed.ok()) return allowed;
-  Rewind(from_entry.value_or(static_cast<uint32_t>(log_.entries().size())));
+  const uint32_t cancellation = NewestCancellationOf(log_);
+  Rewind(from_entry, now_ms);
+  // The function must get a cancellation again if the entry at which it got it is gone.
+  if (const uint32_t kept = NewestCancellationOf(log_); kept < cancellation) {
+    stored_.set_cancels_raised(std::min(stored_.cancels_raised(), kept));
+  }
   if (from_entry.has_value()) stored_.set_rewinds(stored_.rewinds() + 1);
   stored_.set_status(actor::v1::Run::RUNNING);
   stored_.clear_ended_ms();
@@ -19,10 +34,9 @@ absl::Status RunMachine::Retry(std::optional<uint32_t> from_entry, int64_t now_m
   stored_.clear_unhandled();
   stored_.clear_made_later_entries();
   stored_.clear_input_rejected();
-  // Whoever retries a run wants it to go on, whatever was asked before it failed.
-  stored_.set_cancels_raised(stored_.cancels());
   if (stored_.has_seen()) stored_.set_seen(static_cast<uint32_t>(log_.finished().size()));
   stored_.set_needs_replay(true);
+  while (cancel_pending() && !log_.open_waits().empty()) FinishCancelled(*log_.open_waits().begin(), now_ms);
   Settle(now_ms, Timers::kMayWait);
   return absl::OkStatus();
 }
@@ -56,7 +70,7 @@ absl::Status RunMachine::CheckRetry(std::optional<uint32_t> from_entry) const {
     if (open == log_.open_calls().end()) return absl::OkStatus();
     return refusal(absl::StrCat("entry ", *open, ", ", Quoted(entries[*open].made->name()), ", has not finished"));
   }
-  constexpr char kRemedy[] = "; name the entry from which it must be repeated";
+  constexpr char kRemedy[] = "; name the entry from which it must be repeated, such as the first that was undone";
   if (stored_.made_later_entries()) return refusal(absl::StrCat("its function went on after the error", kRemedy));
   const auto last_call = std::find_if(entries.rbegin(), entries.rend(),
                                       [](const RunLog::Entry& entry) { return SendsRequest(entry.made->kind()); });
@@ -66,12 +80,20 @@ absl::Status RunMachine::CheckRetry(std::optional<uint32_t> from_entry) const {
   return refusal(absl::StrCat("its last call, ", Quoted(last_call->made->name()), ", may have undone others", kRemedy));
 }
 
-// Writes the history again, without the entries from `end` on, and with the unhandled calls open and unsent.
-void RunMachine::Rewind(uint32_t end) {
+// Writes the history again, without the entries from `from_entry` on, and with the unhandled calls open and unsent.
+void RunMachine::Rewind(std::optional<uint32_t> from_entry, int64_t now_ms) {
+  const size_t end = from_entry.value_or(log_.entries().size());
   const std::set<uint32_t> unhandled(stored_.unhandled().begin(), stored_.unhandled().end());
   const RunLog old = ReplaceHistory();
   const auto stays_as_it_is = [&](uint32_t entry) { return entry < end && !unhandled.contains(entry); };
+  const auto newest = std::find_if(old.finished().rbegin(), old.finished().rend(), stays_as_it_is);
   for (pb::RunRecord record : old.records()) {
+    // This moves the function's time to the present. Otherwise a wait that it makes again would time out at once.
+    if (from_entry.has_value() && newest == old.finished().rend()) {
+      if (record.has_begun()) record.mutable_begun()->set_time_ms(now_ms);
+    } else if (from_entry.has_value() && record.has_finished() && record.finished().entry() == *newest) {
+      record.mutable_finished()->set_time_ms(now_ms);
+    }
     if (record.has_finished() && !stays_as_it_is(record.finished().entry())) continue;
     // A dropped wait had freed this signal, by replacing the wait that had it first. That one has it again.
     if (record.has_signal() && !log_.unread().contains(record.signal())) continue;

@@ -157,9 +157,11 @@ std::optional<CallResult> RunDriver::Accept(const pb::OwnerCall& call) {
   *message.mutable_call() = PayloadOf(call.call());
   const bool was_running = machine_->running();
   const absl::StatusOr<bool> taken = Apply(message, /*was_stored=*/false);
-  // To the sender of a tell, "delivered" would mean that the message is stored.
-  if (!taken.ok() && call.kind() == pb::OwnerCall::TELL) return WithDelivery(taken.status(), CallError::NOT_DELIVERED);
-  if (!taken.ok()) return taken.status();
+  if (!taken.ok()) {
+    // The refusal of a start is its answer. Of any other call, "delivered" would suggest that it has had an effect.
+    const bool is_answer = call.kind() == pb::OwnerCall::ASK && call.call().message() == "start";
+    return is_answer ? taken.status() : WithDelivery(taken.status(), CallError::NOT_DELIVERED);
+  }
   Save();
   if (!was_running && is_new() && !record_.commits().has_waiters()) {
     start_batch_ = record_.commits().open_batch();
@@ -354,6 +356,7 @@ bool RunDriver::OnCommands(pb::TurnResult& replay) {
     send->set_id(std::move(request.id));
     send->set_step(true);
     send->set_may_have_run(request.was_sent_before);
+    if (request.is_child && request.was_sent_before) AddRetryToStart(*send->mutable_call()->mutable_json());
     request.is_child ? outbox_.Send(std::move(*send), now_) : outbox_.SendStep(std::move(*send), now_);
     ++send;
   }

@@ -81,9 +81,7 @@ absl::Status WorkerRegistry::Admit(const WorkerType& type) const {
   }
   if (const uint32_t version = hosts_.ClusterVersion(); type.workflow_keep_ms() != 0 && version < kWorkflowVersion) {
     if (version < kOldestServingVersion) return absl::UnavailableError("this node has not joined its cluster yet");
-    return absl::FailedPreconditionError(absl::StrCat("the workflow ", type.name(), " needs cluster version ",
-                                                      kWorkflowVersion,
-                                                      ": upgrade all nodes, and run `troupe upgrade finalize`"));
+    return RequireVersion(version, kWorkflowVersion, "the workflow " + type.name());
   }
   if (known_types_.size() < kMaxWorkerTypes || known_types_.contains(type.name())) return absl::OkStatus();
   return absl::OutOfRangeError(absl::StrCat("workers have declared ", kMaxWorkerTypes,

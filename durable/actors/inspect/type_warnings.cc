@@ -83,9 +83,8 @@ std::string BlockedInboxRemedy(const std::string& type, const HostDirectory& hos
 }
 
 std::string SuspensionRemedy(const std::string& type, const HostDirectory& hosts) {
-  const char* const program =
-      IsWorkflowType(type, hosts) ? "a function that matches the runs' histories" : "a program that can read it";
-  return absl::StrCat("run `troupe actor list ", type, " --attention` for the errors, and deploy ", program);
+  return absl::StrCat("run `troupe actor list ", type, " --attention` for the errors, and deploy a program that can ",
+                      IsWorkflowType(type, hosts) ? "continue the runs from their histories" : "read it");
 }
 
 Problem RetryWarningOf(const std::string& type, uint64_t messages, const HostDirectory& hosts) {

@@ -72,7 +72,7 @@ class MessageIdsTest(actor_backups.ActorBackupCase):
         self.assertEqual(paid["unsent"], ids["unsent"])
         self.assertNotIn(paid["jam"], ids.values())
 
-        self.troupe(restored, "topic", "seek", "bills", "pay", "oldest", "--yes")
+        self.troupe(restored, "topic", "seek", "bills", "pay", "oldest")
         self.assertNotIn(self.feed(restored, "milk")["unsent"], paid.values())
 
 

@@ -169,7 +169,7 @@ TEST_F(RunsTest, ARetrySendsTheFailedStepAgainUnderItsIdAndARewindUnderAnother) 
   EXPECT_EQ(Get("order:1")->run().entries(1).error().type(), "CardDeclined");
   runs_.repaired = {"order:1", "order:2"};
   EXPECT_EQ(Call("order:1", "retry"), "true");
-  EXPECT_EQ(Call("order:2", "retry"), "APPLICATION DELIVERED");
+  EXPECT_EQ(Call("order:2", "retry"), "APPLICATION NOT_DELIVERED");
   EXPECT_EQ(Call("order:2", "retry", R"({"from_entry":0})"), "true");
   EXPECT_EQ(Ending("order:1"), "COMPLETED");
   EXPECT_EQ(Ending("order:2"), "COMPLETED");
@@ -178,6 +178,16 @@ TEST_F(RunsTest, ARetrySendsTheFailedStepAgainUnderItsIdAndARewindUnderAnother) 
   EXPECT_THAT(ids["order:1 0"], testing::SizeIs(1));
   EXPECT_THAT(ids["order:1 1"], testing::ElementsAre(testing::_, ids["order:1 1"].at(0)));
   EXPECT_THAT(ids["order:2 0"], testing::ElementsAre(testing::_, testing::Ne(ids["order:2 0"].at(0))));
+}
+
+TEST_F(RunsTest, ARetryOfAParentRetriesItsFailedChild) {
+  Host();
+  StartRun("order:1", "child:1+ok,1+declined");
+  ASSERT_EQ(Ending("order:1"), "FAILED");
+  runs_.repaired = {Get("order:1")->run().entries(0).child()};
+  EXPECT_EQ(Call("order:1", "retry"), "true");
+  EXPECT_EQ(Ending("order:1"), "COMPLETED");
+  EXPECT_THAT(runs_.attempts, testing::SizeIs(3));
 }
 
 TEST_F(RunsTest, ADeletionWithdrawsStepsAndChildrenAndLeavesNoRow) {

@@ -26,7 +26,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 constexpr char kSinks[] = R"(concurrency: 8 types { name: "sink" durable: true methods { name: "add" }
-    methods { name: "note" } methods { name: "throttle" } methods { name: "script" }
+    methods { name: "note" } methods { name: "throttle" }
     methods { name: "hidden" internal: true } })";
 
 class FeedTest : public OperationsFixture {
@@ -140,7 +140,7 @@ TEST_F(FeedTest, ASubjectWithAFullInboxHoldsUpNeitherOthersNorAppends) {
 TEST_F(FeedTest, AStuckSubjectWithAHugeInboxHoldsUpNoOtherAlsoAfterARestart) {
   constexpr uint64_t kStuck = kMaxFedBacklog + 1000;
   Connect("n2", kSinks);
-  ASSERT_EQ(Tell(MethodCall("sink:stuck", "script", "code: 14 retry_after_ms: 3600000")), "accepted");
+  ASSERT_EQ(Tell(MethodCall("sink:stuck", "throttle", "3600000")), "accepted");
   Feed("add");
   for (uint64_t sent = 0; sent < kStuck; sent += 100) Append(Records(100, {"stuck", "1"}));
   Append({{"free", "1"}});

@@ -138,7 +138,7 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         self.cli(*feed, code=NO, says="log")
         self.cli("topic", "create", "log")
         self.cli(*feed[:-2], code=USAGE, says="needs --to=TYPE")
-        self.cli(*feed[:-1], code=USAGE, says="needs a method")
+        self.cli(*feed[:-1], code=REFUSED, says="needs a method")
         self.assertEqual(self.cli(*feed), "OK  consumer sum of topic log now feeds counter\n")
         target = {"to": "counter", "method": "Add"}
         self.assertEqual(self.objects(*feed), [{"topic": "log", "consumer": "sum", **target, "created": False}])

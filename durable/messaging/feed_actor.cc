@@ -49,7 +49,7 @@ bool StartsRuns(const pb::FeedPage& request) { return request.method().empty(); 
 
 absl::Status CheckTarget(const pb::FeedPage& request, TurnServices& services) {
   if (!StartsRuns(request)) return services.CheckPublicMethod(request.actor_type(), request.method());
-  const absl::Status declared = services.CheckWorkflow(request.actor_type());
+  absl::Status declared = services.CheckWorkflow(request.actor_type());
   if (declared.ok()) return declared;
   return {declared.code(), absl::StrCat(declared.message(), ", and a feed to an actor type needs a method")};
 }
@@ -167,7 +167,7 @@ class FeedActor : public DurableActor<pb::StoredFeed> {
       --allowance_.messages;
       allowance_.bytes -= std::min(allowance_.bytes, size);
     }
-    const pb::FedPage fed = ContinueAt(request, next);
+    pb::FedPage fed = ContinueAt(request, next);
     if (request.may_repeat()) RememberPage(request, fed, bytes / std::max<size_t>(sent, 1), context);
     return fed;
   }

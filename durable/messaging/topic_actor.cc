@@ -226,7 +226,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     if (absl::Status valid = CheckConsumerName(request.consumer()); !valid.ok()) return valid;
     if (!TopicExists(state())) return Missing(context);
     if (request.method().empty()) {
-      const absl::Status allowed = RequireVersion(MapOf(context).version(), kWorkflowVersion, "a feed to a workflow");
+      absl::Status allowed = RequireVersion(MapOf(context).version(), kWorkflowVersion, "a feed to a workflow");
       if (!allowed.ok()) return allowed;
     }
     const absl::StatusOr<int> index = FindOrAddConsumer(request.consumer());

@@ -40,8 +40,8 @@ class RunLog {
   };
 
   RunLog() = default;
-  RunLog(RunLog&&) = default;
-  RunLog& operator=(RunLog&&) = default;
+  RunLog(RunLog&&) noexcept = default;
+  RunLog& operator=(RunLog&&) noexcept = default;
 
   // These return false if a record does not fit those before it.
   bool Append(pb::RunRecord record);

@@ -99,7 +99,7 @@ std::optional<uint32_t> EntryOfContext(const pb::StoredRun& run, const std::vect
 absl::StatusOr<bool> ApplyRunMessage(RunMachine& machine, const RunMessage& message) {
   if (message.method == "signal") return ApplySignal(machine, message);
   if (message.method == "cancel") return ApplyCancel(machine, message);
-  const absl::Status status = message.method == "start" ? ApplyStart(machine, message) : ApplyRetry(machine, message);
+  absl::Status status = message.method == "start" ? ApplyStart(machine, message) : ApplyRetry(machine, message);
   if (!status.ok()) return status;
   return true;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/activation/cycle_probes.h"
 #include "durable/actors/actor_limits.h"

@@ -209,7 +209,9 @@ TEST_F(LimiterScheduleTest, TwoVersionsOfTheRateCauseNoStormOfRequests) {
 TEST_F(LimiterScheduleTest, ManyWaitingJobsAskRarelyWhetherTheyShareALimiterOrNot) {
   SetRate(0.001);
   for (const int limiters : {1, 1000}) {
-    for (int i = 0; i < limiters; ++i) Submit(100'000 / limiters, static_cast<size_t>(limiters + i));
+    for (int i = 0; i < limiters; ++i) {
+      Submit(100'000 / limiters, static_cast<size_t>(limiters) + static_cast<size_t>(i));
+    }
     RunFor(absl::Seconds(1));
     EXPECT_LE(RequestsPerSecond(absl::Hours(1)), 2 * EarlyReturns::kPerSecondOfShare + 5) << limiters;
     Cancel([](int) { return true; });

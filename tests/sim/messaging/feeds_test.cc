@@ -349,7 +349,7 @@ class LossyFeedTest : public FeedTest {
     Append({{"a", "1"}});
     ASSERT_TRUE(cluster_.Eventually([&] { return Consumer().next() == 2 && Head(kFeed).outbox().size() == 0; }));
   }
-  // Of the sender's next `count` messages, `target` takes those that it gets for repetitions.
+  // Moves the mark of `target` ahead, so that it drops the sender's next `count` messages as duplicates.
   void Lose(const std::string& sender, const std::string& target, uint64_t count) {
     const uint64_t last = Head(sender).outbox().last();
     EditRow(durable::ActorKeys(target).Mark(sender), [&](std::string& value) {

@@ -59,6 +59,8 @@ class RunMachine {
   // For how long a run is kept once it has finished.
   void set_keep_ms(uint64_t keep_ms) { stored_.set_keep_ms(keep_ms); }
 
+  // For a run that has accepted a `start` as the child of that run.
+  void SetParent(const std::string& parent) { mutable_stored().set_parent(parent); }
   // An error changes nothing. Signal and Cancel return false if the run drops the message.
   absl::Status Start(std::string_view input_json, const std::string& message_id, int64_t now_ms);
   absl::StatusOr<bool> Signal(const std::string& name, std::string_view json, int64_t now_ms);

@@ -53,6 +53,7 @@ Run SummarizeRun(const std::string& name, const pb::StoredRun& stored) {
   run.set_epoch(stored.epoch());
   run.set_cancel_requested(stored.cancels() > 0);
   run.set_progress_json(stored.progress_json());
+  run.set_parent(stored.parent());
   if (stored.has_error()) *run.mutable_error() = stored.error();
   return run;
 }

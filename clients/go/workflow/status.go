@@ -60,7 +60,7 @@ type Status[Input, Result any] struct {
 	Log, Waiting []Entry
 	// Progress is the last value of Flow.SetProgress, or nil.
 	Progress json.RawMessage
-	// Parent is the run that waits for this one as its child, such as "trip:7", or empty.
+	// Parent is the run that has started this one as its child, such as "trip:7", or empty.
 	Parent string
 	// CancelRequested means that a cancellation has arrived. The function may still be running, or may have ignored it.
 	CancelRequested bool

@@ -67,7 +67,7 @@ export interface RunStatus<Input = unknown, Result = unknown> {
   error?: TroupeError;
   /** What the function has last given to `setProgress`. */
   progress?: unknown;
-  /** The run that waits for this one as its child, such as "trip:17". */
+  /** The run that has started this one as its child, such as "trip:17". */
   parent?: string;
   /** Why an unfinished run cannot continue, such as a bug in its function; or the error of a dead letter; or empty. */
   lastError: string;

@@ -226,6 +226,7 @@ absl::Status RunDriver::Handle(pb::QueuedMessage& message, bool was_stored) {
   }
   if (!message.has_tag()) return taken.status();
   if (is_child_start && taken.ok()) {
+    machine_->SetParent(message.sender());
     message.mutable_call()->clear_payload();
     *record_.mutable_head().mutable_parent() = message;
   } else {

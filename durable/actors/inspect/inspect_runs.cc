@@ -146,7 +146,6 @@ Task<api::GetRunResponse> ReadRun(Inspection inspection, api::GetRunRequest requ
 
   api::GetRunResponse response;
   *response.mutable_run() = DescribeRun(name, run->stored, run->log);
-  response.mutable_run()->set_parent(head.parent().sender());
   const api::ActorStatus& status = reading->status;
   const bool finished = HasFinished(run->stored.status());
   if (!finished) {
@@ -194,7 +193,6 @@ absl::Status AddListedRun(const api::ListRunsRequest& request, const PageEntry& 
     return absl::OkStatus();
   }
   api::Run& listed = *listing.response.add_runs() = SummarizeRun(name, run->stored);
-  listed.set_parent(head.parent().sender());
   if (listed.status() != api::Run::RUNNING) return absl::OkStatus();
   listed.set_stuck_error(head.has_suspension() ? head.suspension().error() : head.inbox().error());
   if (listed.stuck_error().empty() && !run->stored.oldest_step().empty()) {

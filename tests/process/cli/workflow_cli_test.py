@@ -30,6 +30,8 @@ async def book(flow, trip):
     if trip == "with a leg":
         flow.set_progress({"legs": 1})
         return await flow.start(place, {}, id="leg")
+    if trip == "with a return":
+        return await flow.start(book, "plain")
     try:
         return await flow.call(pay, trip)
     except troupe.FailedPreconditionError:
@@ -136,6 +138,15 @@ class WorkflowCliTest(cli_jobs.CliJobsTest):
         self.assertIn("paid", self.cli("workflow", "describe", "trip", "plain", "--wait"))
         self.cli("workflow", "retry", "trip", "plain", code=NO, says="trip:plain")
         self.assertIn("paid", self.cli("workflow", "retry", "trip", "polite", "--from-entry=0", "--wait"))
+
+    def test_a_child_that_a_rewind_has_replaced_is_not_retried_with_all_failed_runs(self):
+        self.cli("workflow", "start", "trip", "1", '"with a return"', "--wait", code=NO)
+        self.cli("set", "bank", "open")
+        self.assertIn("paid", self.cli("workflow", "retry", "trip", "1", "--from-entry=0", "--wait"))
+        self.assertIn("is a child of trip:1", self.cli("workflow", "retry", "trip", "--status=failed", code=NO))
+        [replaced] = self.objects("workflow", "list", "trip", "--status=failed")
+        self.assertEqual(replaced["parent"], "trip:1")
+        self.assertIn("paid", self.cli("workflow", "retry", "trip", replaced["id"], "--wait"))
 
     def test_a_parent_and_its_child_name_each_other(self):
         self.cli("workflow", "start", "trip", "1", '"with a leg"')

@@ -172,9 +172,14 @@ std::string WorkflowRewindConsequence(CommandCall call) {
                       Escaped(RunActorOf(call.invocation)), ", so their steps run again under new message IDs.");
 }
 
-// The node's text names the run.
-void PrintRetryRefusal(Printer& print, const std::string& actor, const absl::Status& refusal) {
-  const std::string why(refusal.message());
+// The parent has got the child's error, and may have compensated or started another child in its place.
+std::string ChildRetryRefusal(const actor::v1::Run& child) {
+  return absl::StrCat(Escaped(child.actor()), " is a child of ", Escaped(child.parent()),
+                      "; retry that run, or give the child's ID to continue it alone");
+}
+
+// `why` names the run.
+void PrintRetryRefusal(Printer& print, const std::string& actor, const std::string& why) {
   if (print.format() == Format::kJson) {
     return print.Line(RunJson(actor).Bool("ok", false).Text("error", why).ToString());
   }
@@ -193,13 +198,19 @@ ExitCode RetryFailedWorkflowRuns(CommandCall call) {
     for (const actor::v1::Run& run : page->runs()) {
       if (call.print.interrupted()) return call.print.Interrupted();
       ++found;
+      if (!run.parent().empty()) {
+        ++refused;
+        PrintRetryRefusal(call.print, run.actor(), ChildRetryRefusal(run));
+        continue;
+      }
       const absl::Status sent = SendRunRetry(call, run.actor());
       if (sent.ok()) {
         PrintRunChange(call, run.actor(), absl::StrCat(Escaped(run.actor()), " continues"));
       } else if (ActorApi::CallErrorOf(sent).reason() == actor::v1::CallError::APPLICATION) {
         ++refused;
-        PrintRetryRefusal(call.print, run.actor(), sent);
+        PrintRetryRefusal(call.print, run.actor(), std::string(sent.message()));
       } else {
+        call.print.Note(absl::StrCat("stopped at ", Escaped(run.actor())));
         return RunRetryFailed(call, run.actor(), sent);
       }
     }
@@ -266,7 +277,7 @@ Command DefineWorkflow() {
        .consequence = WorkflowCancelConsequence},
       {.name = "retry",
        .run = RetryFailedWorkflowRuns,
-       .summary = "with --status=failed, continue all failed runs",
+       .summary = "with --status=failed, continue all failed runs but children",
        .arguments = {type},
        .flags = {"--status"},
        .consequence = WorkflowRetryAllConsequence},

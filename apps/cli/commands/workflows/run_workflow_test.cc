@@ -175,11 +175,19 @@ TEST_F(WorkflowCommandsTest, RetriesAllFailedRunsUnlessTheClusterFails) {
   actors_.asks.clear();
   actors_.failure =
       ActorApi::WithCallError(absl::DeadlineExceededError("x"), CallError::TIMEOUT, CallError::MAYBE_DELIVERED);
-  EXPECT_THAT(retry_all(), EndsWith("|4"));
+  EXPECT_THAT(retry_all(), AllOf(HasSubstr("stopped at order:1\n"), EndsWith("|4")));
   EXPECT_THAT(actors_.asks, SizeIs(1));
 
   virtual_.answers.clear();
   EXPECT_EQ(Do("workflow retry order --status=failed"), "|no run has failed\n|0");
+}
+
+TEST_F(WorkflowCommandsTest, RetriesNoChildAmongAllFailedRuns) {
+  virtual_.answers = {std::string(R"(runs { actor: "order:1" parent: "trip:7" } runs { actor: "order:2" })")};
+  EXPECT_THAT(Do("workflow retry order --status=failed"),
+              AllOf(HasSubstr("no: order:1 is a child of trip:7; retry that run"), EndsWith("refused the retry\n|1")));
+  ASSERT_THAT(actors_.asks, SizeIs(1));
+  EXPECT_EQ(actors_.asks[0].actor(), "order:2");
 }
 
 TEST_F(WorkflowCommandsTest, DescribesChildrenWithdrawalsAndCompensations) {

@@ -2222,7 +2222,7 @@ type Run struct {
 	CancelRequested bool `protobuf:"varint,11,opt,name=cancel_requested,json=cancelRequested,proto3" json:"cancel_requested,omitempty"`
 	// What the function has last given to `set_progress`.
 	ProgressJson string `protobuf:"bytes,12,opt,name=progress_json,json=progressJson,proto3" json:"progress_json,omitempty"`
-	// The run that waits for this one as its child; empty if there is none.
+	// The run that has last started this one as its child; empty if there is none.
 	Parent string `protobuf:"bytes,13,opt,name=parent,proto3" json:"parent,omitempty"`
 	// Only from ListRuns, for a RUNNING run: why its function, or else its oldest open step, has failed or cannot run.
 	// Without the permission `inspect`, a text that only names the missing permission replaces the error.

@@ -25,6 +25,8 @@ type actorRun struct {
 	*memrun.Run
 	// The request by which another run waits for this one.
 	parent *message
+	// The sender of that request, which is kept after the answer.
+	parentName string
 	// The asks for start that wait for the first replay, which may reject the input.
 	starts []*message
 	// The outcomes that the instance has got.
@@ -76,7 +78,7 @@ func (n *Node) deliverToRun(a *actor, m *message) {
 	case m.step != nil && r.failure == nil && run.parent != nil:
 		n.deliverOutcome(m, result{failure: handlerFailure(codes.AlreadyExists, a.name+" has another parent")})
 	case m.step != nil && r.failure == nil:
-		run.parent, m.attempts = m, 1
+		run.parent, run.parentName, m.attempts = m, m.sender, 1
 	case m.replyMethod != "":
 		n.deliverOutcome(m, r)
 	case r.failure != nil && len(a.deadLetters) < maxDeadLetters:
@@ -234,9 +236,7 @@ func (a *actor) reportRun() (*actorv1.GetRunResponse, error) {
 		return nil, status.Errorf(codes.NotFound, "there is no run %s: it has not been started, or has been deleted", a.name)
 	}
 	response := &actorv1.GetRunResponse{Run: a.run.Describe(), FunctionError: a.front.lastError}
-	if a.run.parent != nil {
-		response.Run.Parent = a.run.parent.sender
-	}
+	response.Run.Parent = a.run.parentName
 	if count := len(a.deadLetters); count > 0 && response.FunctionError == "" {
 		response.DeadLetterError = a.deadLetters[count-1].info.Error
 	}

@@ -44,7 +44,7 @@ function reportOf({ name, inbox, suspension }: MemoryActor, run: RunDriver): Rep
       progressJson,
       error,
       entries: entries.map((entry) => wireEntry(run, entry)),
-      parent: run.parent?.sender,
+      parent: run.parentName,
     },
     functionError: suspension || inbox.status.error,
     deadLetterError: inbox.deadLetters.at(-1)?.error,

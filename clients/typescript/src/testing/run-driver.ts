@@ -14,7 +14,9 @@ import { type Dispatch, RunMachine } from "./run-machine.js";
 export class RunDriver {
   machine: RunMachine;
   /** The request by which another run waits for this one as its child. */
-  parent?: Message;
+  private parent?: Message;
+  /** The sender of that request, which is kept after the answer. */
+  parentName?: string;
 
   constructor(
     private readonly actor: MemoryActor,
@@ -111,7 +113,7 @@ export class RunDriver {
     if (message.isStep && parent)
       throw handlerError("ALREADY_EXISTS", `${parent.sender ?? ""} waits for ${actor.name}`);
     const isAccepted = machine.receive(message.method, message.json, this.node.nowMs);
-    if (message.isStep) this.parent = message;
+    if (message.isStep) [this.parent, this.parentName] = [message, message.sender];
     else actor.reply(message, String(isAccepted));
   }
 

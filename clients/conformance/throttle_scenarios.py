@@ -81,6 +81,21 @@ class ThrottleTest(JobScenario):
         self.assertEqual(starts_of(worker), [])
 
     @slow
+    def test_deleted_jobs_do_not_hold_up_a_new_one(self) -> None:
+        """deleted_jobs_hold_limiter, cancelled_bookings"""
+        jobs = range(300)
+        self.host(self.peer, retry=ONE_ATTEMPT)
+        for tell in [self.send("tell", job, method="run", arg=self.job(1)) for job in jobs]:
+            tell.result()
+        self.await_waiting(jobs[-1])
+        for deletion in [self.send("actor_delete", job) for job in jobs]:
+            deletion.result()
+        self.tell("new", "run", self.job(1))
+        # A waiting job asks again about once a minute, and its booking is five minutes ahead.
+        node.wait_until("the new job has run", lambda: self.call("status", "new")["idle"], 60 + node.DEADLINE)
+        self.assert_ends_with("new", 1)
+
+    @slow
     def test_jobs_whose_times_have_passed_without_a_worker_do_not_start_in_a_burst(self) -> None:
         jobs, rate = range(20), 10
         worker = self.host(self.peer, retry=ONE_ATTEMPT)

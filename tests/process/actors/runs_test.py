@@ -54,6 +54,48 @@ class Store:
 """
 )
 
+LARGE_VALUES = """
+import threading
+
+depot = worker.steps("depot")
+everyone = threading.Barrier(30)
+
+@depot
+def gather(ctx, load):
+    everyone.wait()
+
+@worker.workflow("convoy")
+async def convoy(flow, size):
+    await flow.all([flow.call(gather, "x" * size) for _ in range(everyone.parties)])
+
+@worker.workflow("report")
+async def report(flow, size):
+    return "x" * size
+
+@worker.workflow("reader")
+async def reader(flow, size):
+    await flow.all([flow.start(report, size, id="1") for _ in range(40)])
+"""
+
+# To the node, a workflow of release 0.7 is such an actor.
+UNMARKED = """
+@worker.actor("late", state=0)
+class Late:
+    def start(self, ctx, argument):
+        ctx.state = argument["input"]
+"""
+MARKED = """
+@worker.workflow("late", keep=3600)
+async def late(flow, seconds):
+    await flow.sleep(seconds)
+    return "new"
+"""
+PARENT_OF_LATE = """
+@worker.workflow("early")
+async def early(flow):
+    await flow.start("late", 86_400, id="1")
+"""
+
 
 class RunsCase(node.NodeTest):
     n1: node.Node
@@ -188,6 +230,55 @@ class RunsTest(RunsCase):
         self.ask("order:3", "cancel", None)
         node.wait_until("the runs are counted", lambda: counts("order") == [1, 2, 1])
         self.assertEqual(counts("shop"), [None] * 3)
+
+    def test_steps_with_large_arguments_do_not_fill_the_outbox_while_they_run(self) -> None:
+        python_worker.start(self, self.n1, LARGE_VALUES)
+        self.ask("convoy:1", "start", {"input": 500_000})
+        self.await_end("convoy:1")
+        self.assertEqual(self.get("convoy:1").run.status, Run.COMPLETED)
+
+    def test_a_finished_child_answers_many_starts_with_a_large_result(self) -> None:
+        python_worker.start(self, self.n1, LARGE_VALUES)
+        self.ask("report:1", "start", {"input": 500_000})
+        self.await_end("report:1")
+        self.ask("reader:1", "start", {"input": 500_000})
+        self.await_end("reader:1")
+        codes = sorted(entry.error.code for entry in self.get("reader:1").run.entries)
+        self.assertEqual(codes, [0] + 39 * [Code.OUT_OF_RANGE.value[0]], "only one result fits into the history")
+
+    def stop_last_host(self, worker: Any, actor: str) -> None:
+        worker.terminate()
+        worker.wait()
+        request = virtual_pb2.ListTypesRequest()
+        node.wait_until(
+            f"no worker hosts {actor}",
+            lambda: not any(each.hosts for each in self.service.ListTypes(request).types if each.name == actor),
+        )
+
+    def test_a_stored_start_begins_a_new_run_in_place_of_one_that_had_expired(self) -> None:
+        old = python_worker.start(self, self.n1, UNMARKED)
+        expired = {"workflow": 1, "status": "completed", "input": 0, "started_ms": 1, "ended_ms": 2, "result": "old"}
+        self.ask("late:1", "start", {"input": expired})
+        self.stop_last_host(old, "late")
+        self.n1.actors.Tell(actor_pb2.Call(actor="late:1", message="start", json='{"input":0}'), node.DEADLINE)
+        python_worker.start(self, self.n1, MARKED)
+        request = virtual_pb2.ListRunsRequest(type="late", statuses=[Run.COMPLETED])
+        node.wait_until(
+            "the new run has ended", lambda: [run for run in self.service.ListRuns(request).runs if run.started_ms > 1]
+        )
+        self.assertEqual(self.get("late:1").run.result_json, '"new"')
+
+    def test_a_child_is_cancelled_although_its_type_became_a_workflow_only_afterwards(self) -> None:
+        self.stop_last_host(python_worker.start(self, self.n1, UNMARKED), "late")
+        python_worker.start(self, self.n1, PARENT_OF_LATE)
+        self.ask("early:1", "start", {"input": None})
+        node.wait_until("the child is started", lambda: self.get("early:1").run.entries)
+        self.ask("early:1", "cancel", None)
+        request = virtual_pb2.DescribeActorRequest(actor="early:1")
+        node.wait_until("the withdrawal has arrived", lambda: not self.service.DescribeActor(request).outbox.size)
+        python_worker.start(self, self.n1, MARKED)
+        self.await_end("early:1")
+        self.assertEqual(self.get("early:1").run.status, Run.CANCELLED)
 
     def test_what_is_no_run_has_an_error_of_its_own(self) -> None:
         self.ask("store:1", "put", {"workflow": 1, "status": 5})

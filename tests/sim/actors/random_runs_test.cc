@@ -8,8 +8,7 @@
 //   ids          All attempts of a call have one ID, also after a restore. Calls that differ never share an ID.
 //   signals      Each accepted signal is unread, or belongs to exactly one wait, and no wait times out before it.
 //   withdrawals  A call without `may_have_run` has had no attempt. No cancellation withdraws a compensation, and a
-//   plain
-//                one withdraws no step.
+//                plain one withdraws no step.
 //   liveness     Once the faults end, every run finishes, and no request or outcome is left.
 #include <algorithm>
 #include <cstdint>

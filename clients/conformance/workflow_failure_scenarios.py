@@ -4,10 +4,11 @@ import os
 import subprocess
 
 import node
-from job_scenarios import ONE_ATTEMPT
+from job_scenarios import HOUR_MS, ONE_ATTEMPT
+from sdk_driver import Command
 from sdk_profile import SDK
 from workflow_scenarios import QUICK_RETRIES, REFUSED, WorkflowScenario, tags
-from workflow_scripts import all_of, call, call_of, keep, signal, tolerate
+from workflow_scripts import all_of, call, call_of, child, detach, first, get, keep, signal, sleep, tolerate
 
 
 class WorkflowFailureTest(WorkflowScenario):
@@ -82,6 +83,101 @@ class WorkflowRetryTest(WorkflowScenario):
         self.flow("retry", from_entry=0).result()
         self.assertEqual(self.result(), ["charge", "kept", "ship"])
         self.assertNotEqual(self.await_step(worker, "started", "charge")["id"], charge["id"])
+
+    def test_once_a_compensation_has_begun_it_repeats_only_that(self) -> None:
+        worker = self.host_flow(self.peer, retry=ONE_ATTEMPT)
+        self.block()
+        self.start(keep("flight", call("flight", outage=self.name)), signal("go"), call("hotel", fail=True),
+                   undo=[call_of("undo", "refund", outage=self.name)])
+        node.wait_until("the flight has failed", lambda: any(e.error.code for e in self.inspect().run.entries))
+        self.signal("go", 1)
+        self.assert_ends("failed", "UNAVAILABLE", "outage")
+        self.unblock()
+        self.flow("retry").result()
+        self.assert_ends("failed", REFUSED)
+        self.assertEqual(tags(worker), ["flight", "hotel", "refund", "refund"])
+
+    def test_a_rewind_moves_the_time_although_the_function_gets_no_outcome_before_it(self) -> None:
+        self.host_flow(self.peer, retry=ONE_ATTEMPT)
+        self.block()
+        self.start(keep("mail", call("mail")), detach("mail"), {"op": "time"}, call("ship", outage=self.name))
+        self.assert_ends("failed", "UNAVAILABLE", "outage")
+        ended_ms = self.inspect().run.ended_ms
+        self.unblock()
+        self.flow("retry", from_entry=1).result()
+        self.assertGreaterEqual(self.result()[0], ended_ms)
+
+    def test_a_rewind_keeps_a_cancellation_that_has_also_ended_the_loser_of_a_race(self) -> None:
+        worker = self.host_flow(self.peer, retry=ONE_ATTEMPT)
+        self.block()
+        self.start(keep("paid", signal("paid")), keep("expired", sleep(HOUR_MS)), first("paid", "expired"),
+                   sleep(HOUR_MS), call("charge"), undo=[call_of("undo", "refund", outage=self.name)])
+        self.signal("paid", 1)
+        self.await_entries(3)
+        self.cancel()
+        self.assert_ends("failed", "UNAVAILABLE", "outage")
+        self.unblock()
+        self.flow("retry", from_entry=2).result()
+        self.assert_ends("cancelled", "CANCELLED")
+        self.assertEqual(tags(worker), ["refund", "refund"])
+
+
+class WorkflowChildRetryTest(WorkflowScenario):
+    def setUp(self) -> None:
+        super().setUp()
+        self.worker = self.host_flow(self.peer, retry=ONE_ATTEMPT)
+        self.block()
+        self.ship = call("ship", outage=self.name)
+
+    def retry_after_outage(self, **options: int) -> Command:
+        self.assert_ends("failed", "UNAVAILABLE", "outage")
+        self.unblock()
+        return self.flow("retry", **options)
+
+    def test_a_failed_child_continues(self) -> None:
+        self.start(child(call("charge"), self.ship))
+        self.retry_after_outage().result()
+        self.assertEqual((self.result(), tags(self.worker)), ([["charge", "ship"]], ["charge", "ship", "ship"]))
+
+    def test_a_child_that_has_compensated_gives_its_old_error(self) -> None:
+        self.start(child(self.ship, undo=[call_of("undo", "refund")]))
+        self.retry_after_outage().result()
+        self.assert_ends("failed", "UNAVAILABLE", "outage")
+        self.assertEqual(tags(self.worker), ["ship", "refund"])
+
+    def test_a_child_that_is_gone_does_not_start_again_under_its_old_ids(self) -> None:
+        self.start(child(call("charge"), self.ship, undo=[call_of("undo", "refund")], id="leg"))
+        self.flow("result").outcome()
+        self.call("actor_delete", "leg")
+        self.retry_after_outage().result()
+        self.assert_ends("failed", "NOT_FOUND", "retry its parent from the child's entry")
+        self.flow("retry", from_entry=0).result()
+        self.assertEqual(self.result(), [["charge", "ship"]])
+        first_id, second_id = (self.await_step(self.worker, "started", "charge")["id"] for _ in range(2))
+        self.assertNotEqual(first_id, second_id)
+
+    def test_a_cancelled_grandchild_finishes_its_compensation(self) -> None:
+        leg = child(signal("x"), call("never"), undo=[call_of("undo", "refund", outage=self.name)], id="leg")
+        self.start(child(leg))
+        node.wait_until("the grandchild has started", lambda: "ok" in self.flow("status", "leg").outcome())
+        self.await_entries(1, "leg")
+        self.cancel()
+        self.retry_after_outage().result()
+        self.assert_ends("cancelled", "CANCELLED")
+        self.assertEqual((self.status("leg")["status"], tags(self.worker)), ("cancelled", ["refund", "refund"]))
+
+    def test_a_child_that_had_failed_before_the_cancellation_repeats_no_step(self) -> None:
+        self.start(keep("leg", child(self.ship)), call("pack", hold=self.name), get("leg"))
+        node.wait_until("the child has failed", lambda: any(each.error.code for each in self.inspect().run.entries))
+        self.cancel()
+        self.unblock()
+        self.retry_after_outage().result()
+        self.assert_ends("cancelled", "CANCELLED")
+        self.assertCountEqual(tags(self.worker), ["ship", "pack"])
+
+    def test_no_rewind_drops_a_completed_child_that_has_an_id_of_its_own(self) -> None:
+        self.start(child(call("charge"), id="payment"), self.ship, undo=[call_of("undo", "refund")])
+        self.assertIn(self.actor("payment"), self.assert_fails(self.retry_after_outage(from_entry=0), REFUSED)["message"])
 
 
 class WorkflowRestoreTest(WorkflowScenario, node.NodeTest):

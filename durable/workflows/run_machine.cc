@@ -50,6 +50,9 @@ RunOutcome OutcomeOfEntry(uint32_t entry, const absl::Status& error = absl::OkSt
 // An unsent call has a hash only if a retry has marked it, and not if release 0.7 had yet to send it.
 bool WasSent(const pb::RunRecord::Made& made) { return made.unsent() && made.argument_hash() != 0; }
 
+// Such a child is sent despite a cancellation, because it may have failed in the middle of its compensation.
+bool IsRetriedChild(const pb::RunRecord::Made& made) { return made.kind() == Run::Entry::CHILD && WasSent(made); }
+
 std::string LabelOf(const pb::RunRecord::Made& made) {
   return absl::StrCat(made.kind() == Run::Entry::CHILD ? "the child " : "the step ", Quoted(made.name()));
 }
@@ -184,7 +187,7 @@ bool RunMachine::Cancel(bool withdraw, int64_t now_ms) {
   stored_.clear_due_ms();
   for (const uint32_t position : std::set(log_.open_calls())) {
     const RunLog::Entry& entry = log_.entries()[position];
-    if (entry.made->compensates()) continue;
+    if (entry.made->compensates() || IsRetriedChild(*entry.made)) continue;
     if (entry.made->unsent()) {
       FinishCancelled(position, now_ms);
     } else if (entry.made->kind() == Run::Entry::CHILD ? is_news_to_children : withdraw && !entry.withdrawn) {
@@ -196,6 +199,10 @@ bool RunMachine::Cancel(bool withdraw, int64_t now_ms) {
 
 void RunMachine::Withdraw(uint32_t entry) {
   mutable_stored().add_withdrawals(entry);
+  RecordWithdrawn(entry);
+}
+
+void RunMachine::RecordWithdrawn(uint32_t entry) {
   if (log_.entries()[entry].withdrawn) return;
   pb::RunRecord record;
   record.set_withdrawn(entry);
@@ -335,9 +342,7 @@ std::vector<RunMachine::Request> RunMachine::OnCommands(const RunCommands& comma
   std::vector<Request> requests;
   for (const RunCommand& command : commands) {
     if (command.has_make()) {
-      const uint32_t entry = command.make().entry();
-      const bool was_sent_before = entry < log_.entries().size() && WasSent(*log_.entries()[entry].made);
-      if (Make(command.make(), now_ms)) requests.emplace_back(RequestOf(entry)).was_sent_before = was_sent_before;
+      if (std::optional<Request> request = Make(command.make(), now_ms)) requests.push_back(*std::move(request));
     }
     if (command.has_raised()) {
       stored_.set_cancels_raised(std::clamp(command.raised(), stored_.cancels_raised(), stored_.cancels()));
@@ -354,13 +359,16 @@ std::vector<RunMachine::Request> RunMachine::OnCommands(const RunCommands& comma
   return requests;
 }
 
-bool RunMachine::Make(const RunCommand::Make& make, int64_t now_ms) {
+std::optional<RunMachine::Request> RunMachine::Make(const RunCommand::Make& make, int64_t now_ms) {
   pb::RunRecord record;
   pb::RunRecord::Made& made = *record.mutable_made();
+  bool was_sent_before = false, is_retried_child = false;
   if (make.entry() < log_.entries().size()) {
     // A cancellation may have ended the unsent call while the replay was under way.
-    if (!log_.open_calls().contains(make.entry())) return false;
+    if (!log_.open_calls().contains(make.entry())) return std::nullopt;
     made = *log_.entries()[make.entry()].made;
+    was_sent_before = WasSent(made);
+    is_retried_child = IsRetriedChild(made);
     made.clear_unsent();
   } else {
     made.set_entry(make.entry());
@@ -384,17 +392,25 @@ bool RunMachine::Make(const RunCommand::Make& make, int64_t now_ms) {
   Record(std::move(record));
 
   const pb::RunRecord::Made& recorded = *log_.entries()[make.entry()].made;
-  if (make.kind() == Run::Entry::CHANGED) return false;
-  if (cancel_pending() && !recorded.compensates()) {
+  if (make.kind() == Run::Entry::CHANGED) return std::nullopt;
+  const bool is_cancelled = cancel_pending() && !recorded.compensates();
+  if (is_cancelled && !is_retried_child) {
     FinishCancelled(make.entry(), now_ms);
-    return false;
+    return std::nullopt;
   }
-  if (make.oversize_bytes() == 0) return SendsRequest(make.kind());
-  const std::string text =
-      absl::StrCat("the argument of ", LabelOf(recorded), " has ", Grouped(make.oversize_bytes()),
-                   " bytes, and the limit is ", Grouped(kMaxStepArgumentBytes), "; store large data in keys");
-  Finish(OutcomeOfEntry(make.entry(), absl::OutOfRangeError(text)), now_ms);
-  return false;
+  if (make.oversize_bytes() != 0) {
+    const std::string text =
+        absl::StrCat("the argument of ", LabelOf(recorded), " has ", Grouped(make.oversize_bytes()),
+                     " bytes, and the limit is ", Grouped(kMaxStepArgumentBytes), "; store large data in keys");
+    Finish(OutcomeOfEntry(make.entry(), absl::OutOfRangeError(text)), now_ms);
+    return std::nullopt;
+  }
+  if (!SendsRequest(make.kind())) return std::nullopt;
+  if (is_cancelled) RecordWithdrawn(make.entry());
+  Request request = RequestOf(make.entry());
+  request.was_sent_before = was_sent_before;
+  request.cancels_child = is_cancelled;
+  return request;
 }
 
 void RunMachine::Restart(const RunCommand::Restart& restart, int64_t now_ms) {

@@ -41,6 +41,7 @@ class RunMachine {
     uint32_t entry = 0;
     bool is_child = false;
     bool was_sent_before = false;  // a retry sends it again
+    bool cancels_child = false;    // that retry passes a pending cancellation on
     std::string target;
     std::string context_json;
     std::string id;
@@ -58,9 +59,9 @@ class RunMachine {
   void AdoptConverted(int64_t now_ms);
   // For how long a run is kept once it has finished.
   void set_keep_ms(uint64_t keep_ms) { stored_.set_keep_ms(keep_ms); }
-
   // For a run that has accepted a `start` as the child of that run.
   void SetParent(const std::string& parent) { mutable_stored().set_parent(parent); }
+
   // An error changes nothing. Signal and Cancel return false if the run drops the message.
   absl::Status Start(std::string_view input_json, const std::string& message_id, int64_t now_ms);
   absl::StatusOr<bool> Signal(const std::string& name, std::string_view json, int64_t now_ms);
@@ -121,15 +122,18 @@ class RunMachine {
   // Finishes the waits that have a signal and the timers that are due, and finds the time of the next timer.
   void Settle(int64_t now_ms, Timers timers);
   void Withdraw(uint32_t entry);
+  void RecordWithdrawn(uint32_t entry);
 
-  // Returns whether a request must be sent.
-  bool Make(const actor::v1::RunCommand::Make& make, int64_t now_ms);
+  // Returns the request that must be sent, if any.
+  std::optional<Request> Make(const actor::v1::RunCommand::Make& make, int64_t now_ms);
   void Restart(const actor::v1::RunCommand::Restart& restart, int64_t now_ms);
   void Fail(const actor::v1::RunCommand::Fail& fail, int64_t now_ms);
   void End(actor::v1::Run::Status status, int64_t now_ms);
 
   // run_retry.cc
-  absl::Status CheckRetry(std::optional<uint32_t> from_entry) const;
+  absl::Status RetryRefusal(const std::string& why) const;
+  absl::Status CheckPlainRetry() const;
+  absl::Status CheckRewind(uint32_t from_entry) const;
   void Rewind(std::optional<uint32_t> from_entry, int64_t now_ms);
 
   const std::string name_;

@@ -250,7 +250,9 @@ TEST_F(StartedRunTest, ARewindMovesTheFunctionsTimeToThePresent) {
   for (const uint32_t from_entry : {1U, 0U}) {
     Replay("commands { fail { error { code: 9 } } }");
     ASSERT_EQ(machine().Retry(from_entry, /*now_ms=*/5000), absl::OkStatus());
-    EXPECT_EQ(from_entry == 1 ? Describe().entries(0).done_ms() : machine().log().beginning().time_ms(), 5000);
+    const RunMachine& run = machine();
+    const actor::v1::RunHistory history = WholeHistory(run.stored(), run.log());
+    EXPECT_EQ(from_entry == 1 ? history.entries(0).rewound_ms() : history.beginning().time_ms(), 5000);
   }
 }
 

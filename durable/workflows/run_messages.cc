@@ -42,10 +42,20 @@ class RunArgument {
 absl::Status ApplyStart(RunMachine& machine, const RunMessage& message) {
   RunArgument argument(message);
   const bool retries = argument.fields().Flag("retry");
-  if (absl::Status valid = argument.Check({"input", "retry"}, R"({"input": VALUE})"); !valid.ok()) return valid;
+  const bool cancels = argument.fields().Flag("cancel");
+  if (absl::Status valid = argument.Check({"input", "retry", "cancel"}, R"({"input": VALUE})"); !valid.ok())
+    return valid;
+  // A new run would repeat the message IDs of steps that the old one may have undone.
+  if (retries && (!machine.exists() || machine.stored().status() == actor::v1::Run::PENDING)) {
+    return absl::NotFoundError(absl::StrCat("the child ", Escaped(machine.name()), " cannot be retried, because it ",
+                                            "does not exist; retry its parent from the child's entry"));
+  }
   absl::Status started = machine.Start(argument.fields().JsonOrNull("input"), message.id, message.accepted_ms);
-  if (!started.ok() || !retries || machine.stored().status() != actor::v1::Run::FAILED) return started;
-  return machine.Retry(/*from_entry=*/std::nullopt, message.accepted_ms);
+  if (!started.ok()) return started;
+  // A child that refuses answers with its old outcome. The parent's function must not get another error in its place.
+  if (retries) machine.Retry(/*from_entry=*/std::nullopt, message.accepted_ms).IgnoreError();
+  if (cancels) machine.Cancel(/*withdraw=*/false, message.accepted_ms);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<bool> ApplySignal(RunMachine& machine, const RunMessage& message) {
@@ -104,8 +114,9 @@ absl::StatusOr<bool> ApplyRunMessage(RunMachine& machine, const RunMessage& mess
   return true;
 }
 
-void AddRetryToStart(std::string& json) {
-  if (json.ends_with('}')) json.insert(json.size() - 1, R"(,"retry":true)");
+void AddRetryToStart(std::string& json, bool cancels) {
+  if (json.ends_with('}'))
+    json.insert(json.size() - 1, cancels ? R"(,"retry":true,"cancel":true)" : R"(,"retry":true)");
 }
 
 void ApplyStepDone(RunMachine& machine, const std::string& json, int64_t now_ms) {

@@ -34,7 +34,8 @@ struct RunMessage {
 // Returns false if the run drops the message.
 absl::StatusOr<bool> ApplyRunMessage(RunMachine& machine, const RunMessage& message);
 // For the JSON of a `start` that a parent's retry sends again. It then also retries the child, if that has failed.
-void AddRetryToStart(std::string& json);
+// With `cancels`, it cancels the child before any of its steps can begin.
+void AddRetryToStart(std::string& json, bool cancels);
 // For the JSON of a `step_done`. The outcome of a request from before a restart is ignored.
 void ApplyStepDone(RunMachine& machine, const std::string& json, int64_t now_ms);
 

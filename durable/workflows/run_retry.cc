@@ -10,23 +10,22 @@
 namespace troupe::durable {
 namespace {
 
-// 0 if no cancellation has ended an entry.
-uint32_t NewestCancellationOf(const RunLog& log) {
-  uint32_t newest = 0;
-  for (const uint32_t entry : log.finished()) newest = std::max(newest, log.entries()[entry].outcome->cancellation());
-  return newest;
+// The last call or child, if that compensates. It may have undone any call before it.
+const pb::RunRecord::Made* FinalCompensationOf(const RunLog& log) {
+  const auto last_call = std::find_if(log.entries().rbegin(), log.entries().rend(),
+                                      [](const RunLog::Entry& entry) { return SendsRequest(entry.made->kind()); });
+  return last_call != log.entries().rend() && last_call->made->compensates() ? last_call->made : nullptr;
 }
 
 }  // namespace
 
 absl::Status RunMachine::Retry(std::optional<uint32_t> from_entry, int64_t now_ms) {
-  if (absl::Status allowed = CheckRetry(from_entry); !allowed.ok()) return allowed;
-  const uint32_t cancellation = NewestCancellationOf(log_);
-  Rewind(from_entry, now_ms);
-  // The function must get a cancellation again if the entry at which it got it is gone.
-  if (const uint32_t kept = NewestCancellationOf(log_); kept < cancellation) {
-    stored_.set_cancels_raised(std::min(stored_.cancels_raised(), kept));
+  if (!exists()) return absl::NotFoundError("there is no run " + Escaped(name_));
+  if (stored_.status() != actor::v1::Run::FAILED) return RetryRefusal("it has not failed");
+  if (absl::Status allowed = from_entry.has_value() ? CheckRewind(*from_entry) : CheckPlainRetry(); !allowed.ok()) {
+    return allowed;
   }
+  Rewind(from_entry, now_ms);
   if (from_entry.has_value()) stored_.set_rewinds(stored_.rewinds() + 1);
   stored_.set_status(actor::v1::Run::RUNNING);
   stored_.clear_ended_ms();
@@ -55,55 +54,71 @@ void RunMachine::FinishDroppedCalls(int64_t now_ms) {
   }
 }
 
-absl::Status RunMachine::CheckRetry(std::optional<uint32_t> from_entry) const {
-  const auto refusal = [this](const std::string& why) {
-    return absl::FailedPreconditionError(absl::StrCat(Escaped(name_), " cannot be retried: ", why));
-  };
-  if (!exists()) return absl::NotFoundError("there is no run " + Escaped(name_));
-  if (stored_.status() != actor::v1::Run::FAILED) return refusal("it has not failed");
-  const std::vector<RunLog::Entry>& entries = log_.entries();
-  if (from_entry.has_value()) {
-    if (*from_entry >= entries.size()) {
-      return absl::InvalidArgumentError(absl::StrCat(Escaped(name_), " has no entry ", *from_entry));
-    }
-    const auto open = log_.open_calls().lower_bound(*from_entry);
-    if (open == log_.open_calls().end()) return absl::OkStatus();
-    return refusal(absl::StrCat("entry ", *open, ", ", Quoted(entries[*open].made->name()), ", has not finished"));
-  }
+absl::Status RunMachine::RetryRefusal(const std::string& why) const {
+  return absl::FailedPreconditionError(absl::StrCat(Escaped(name_), " cannot be retried: ", why));
+}
+
+absl::Status RunMachine::CheckPlainRetry() const {
   constexpr char kRemedy[] = "; name the entry from which it must be repeated, such as the first that was undone";
-  if (stored_.made_later_entries()) return refusal(absl::StrCat("its function went on after the error", kRemedy));
-  const auto last_call = std::find_if(entries.rbegin(), entries.rend(),
-                                      [](const RunLog::Entry& entry) { return SendsRequest(entry.made->kind()); });
-  if (last_call == entries.rend() || !last_call->made->compensates()) return absl::OkStatus();
+  if (stored_.made_later_entries()) return RetryRefusal(absl::StrCat("its function went on after the error", kRemedy));
+  const pb::RunRecord::Made* compensation = FinalCompensationOf(log_);
   // A compensation that has failed may well be tried again.
-  if (std::ranges::count(stored_.unhandled(), last_call->made->entry()) > 0) return absl::OkStatus();
-  return refusal(absl::StrCat("its last call, ", Quoted(last_call->made->name()), ", may have undone others", kRemedy));
+  if (compensation == nullptr || std::ranges::count(stored_.unhandled(), compensation->entry()) > 0) {
+    return absl::OkStatus();
+  }
+  return RetryRefusal(
+      absl::StrCat("its last call, ", Quoted(compensation->name()), ", may have undone others", kRemedy));
+}
+
+absl::Status RunMachine::CheckRewind(uint32_t from_entry) const {
+  if (from_entry >= log_.entries().size()) {
+    return absl::InvalidArgumentError(absl::StrCat(Escaped(name_), " has no entry ", from_entry));
+  }
+  for (uint32_t position = from_entry; position < log_.entries().size(); ++position) {
+    const RunLog::Entry& entry = log_.entries()[position];
+    if (log_.open_calls().contains(position)) {
+      return RetryRefusal(absl::StrCat("entry ", position, ", ", Quoted(entry.made->name()), ", has not finished"));
+    }
+    // The function would get the old result, although a compensation may have undone the child's work.
+    if (!entry.made->child_id().empty() && entry.outcome != nullptr && !entry.outcome->has_error()) {
+      return RetryRefusal(absl::StrCat("entry ", position, " is the child ", Escaped(RequestOf(position).target),
+                                       ", which has completed, and would not run again under that ID; name a later "
+                                       "entry, or delete both runs and start again"));
+    }
+  }
+  return absl::OkStatus();
 }
 
 // Writes the history again, without the entries from `from_entry` on, and with the unhandled calls open and unsent.
 void RunMachine::Rewind(std::optional<uint32_t> from_entry, int64_t now_ms) {
   const size_t end = from_entry.value_or(log_.entries().size());
-  const std::set<uint32_t> unhandled(stored_.unhandled().begin(), stored_.unhandled().end());
+  // A run that has begun to compensate can only go on with that.
+  const bool only_compensates = !from_entry.has_value() && FinalCompensationOf(log_) != nullptr;
+  std::set<uint32_t> unhandled;
+  for (const uint32_t entry : stored_.unhandled()) {
+    if (!only_compensates || log_.entries()[entry].made->compensates()) unhandled.insert(entry);
+  }
   const RunLog old = ReplaceHistory();
   const auto stays_as_it_is = [&](uint32_t entry) { return entry < end && !unhandled.contains(entry); };
-  const auto newest = std::find_if(old.finished().rbegin(), old.finished().rend(), stays_as_it_is);
   for (pb::RunRecord record : old.records()) {
-    // This moves the function's time to the present. Otherwise a wait that it makes again would time out at once.
-    if (from_entry.has_value() && newest == old.finished().rend()) {
-      if (record.has_begun()) record.mutable_begun()->set_time_ms(now_ms);
-    } else if (from_entry.has_value() && record.has_finished() && record.finished().entry() == *newest) {
-      record.mutable_finished()->set_time_ms(now_ms);
+    if (record.has_finished() && !stays_as_it_is(record.finished().entry())) {
+      // The function may have got its cancellation here. If it gets it from another entry, it reports that again.
+      const uint32_t cancellation = record.finished().cancellation();
+      if (cancellation != 0) stored_.set_cancels_raised(std::min(stored_.cancels_raised(), cancellation - 1));
+      continue;
     }
-    if (record.has_finished() && !stays_as_it_is(record.finished().entry())) continue;
     // A dropped wait had freed this signal, by replacing the wait that had it first. That one has it again.
     if (record.has_signal() && !log_.unread().contains(record.signal())) continue;
     if (record.has_withdrawn() && !stays_as_it_is(record.withdrawn())) continue;
+    // The function's time moves to the present where the kept history ends, or a wait would time out at once.
+    if (record.has_begun() && from_entry == 0U) record.mutable_begun()->set_time_ms(now_ms);
     if (record.has_made()) {
       const uint32_t entry = record.made().entry();
       // A call that was sent again has two records. The newer one takes the place of the older.
       if (entry >= end || entry < log_.entries().size()) continue;
       *record.mutable_made() = *old.entries()[entry].made;
       if (unhandled.contains(entry)) record.mutable_made()->set_unsent(true);
+      if (from_entry == entry + 1) record.mutable_made()->set_rewound_ms(now_ms);
     }
     Record(std::move(record));
   }

@@ -87,6 +87,7 @@ RunHistory WholeHistory(const pb::StoredRun& stored, const RunLog& log) {
     added.set_unsent(IsUnsent(entry));
     added.set_converted(entry.made->converted());
     added.set_raised_at_call(entry.made->raised_at_call());
+    added.set_rewound_ms(entry.made->rewound_ms());
   }
   AddOutcomesFrom(0, log, history);
   return history;

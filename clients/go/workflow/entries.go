@@ -194,6 +194,7 @@ func (x *execution) nextEntry(kind actorv1.Run_Entry_Kind, name string) *entry {
 		if logged.kind != kind || logged.name != name {
 			x.exit(mismatch(logged, "the function makes %v; %s", e, determinismHint))
 		}
+		x.timeMs = max(x.timeMs, logged.logged.GetRewoundMs())
 		return logged
 	}
 	x.exitIfStray()

@@ -234,6 +234,8 @@ class Replay:
         if entry.kind != kind or entry.name != name:
             self.stop(mismatch(entry, f"has {label_of(kind, name)}"))
         self._position += 1
+        if entry.logged:
+            self.time_ms = max(self.time_ms, entry.logged.rewound_ms)
         if entry.logged and entry.logged.raised_at_call:
             self._raise_error_of([entry])
         return entry

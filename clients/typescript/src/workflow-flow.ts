@@ -288,6 +288,7 @@ export class RunFlow implements Flow {
       make.argumentHash,
     );
     make.entry = entry.index;
+    if (expected?.rewoundMs) this.timeMs = Math.max(this.timeMs, Number(expected.rewoundMs));
     if (!expected || expected.unsent) this.commands.push({ case: "make", value: make }, jsonBytes);
     return entry;
   }

@@ -231,7 +231,7 @@ absl::Status RunDriver::Handle(pb::QueuedMessage& message, bool was_stored) {
     *record_.mutable_head().mutable_parent() = message;
   } else {
     outbox_.Respond(message, taken.ok() ? CallResult(RunReplyTo(message.call(), *taken)) : taken.status(), now_,
-                    {.not_run = true});
+                    {.not_run = !message.may_have_run()});
   }
   return absl::OkStatus();
 }
@@ -357,7 +357,9 @@ bool RunDriver::OnCommands(pb::TurnResult& replay) {
     send->set_id(std::move(request.id));
     send->set_step(true);
     send->set_may_have_run(request.was_sent_before);
-    if (request.is_child && request.was_sent_before) AddRetryToStart(*send->mutable_call()->mutable_json());
+    if (request.is_child && request.was_sent_before) {
+      AddRetryToStart(*send->mutable_call()->mutable_json(), request.cancels_child);
+    }
     request.is_child ? outbox_.Send(std::move(*send), now_) : outbox_.SendStep(std::move(*send), now_);
     ++send;
   }

@@ -1179,7 +1179,9 @@ type RunHistory_Entry struct {
 	// An SDK of release 0.7 has made it. Such a call counts as detached.
 	Converted bool `protobuf:"varint,5,opt,name=converted,proto3" json:"converted,omitempty"`
 	// With `converted`: the function got its cancellation when it made this entry, and not when it awaited it.
-	RaisedAtCall  bool `protobuf:"varint,6,opt,name=raised_at_call,json=raisedAtCall,proto3" json:"raised_at_call,omitempty"`
+	RaisedAtCall bool `protobuf:"varint,6,opt,name=raised_at_call,json=raisedAtCall,proto3" json:"raised_at_call,omitempty"`
+	// When a retry has dropped the entries after this one, or 0. Making this entry raises the function's time to it.
+	RewoundMs     int64 `protobuf:"varint,7,opt,name=rewound_ms,json=rewoundMs,proto3" json:"rewound_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1254,6 +1256,13 @@ func (x *RunHistory_Entry) GetRaisedAtCall() bool {
 		return x.RaisedAtCall
 	}
 	return false
+}
+
+func (x *RunHistory_Entry) GetRewoundMs() int64 {
+	if x != nil {
+		return x.RewoundMs
+	}
+	return 0
 }
 
 type RunHistory_Outcome struct {
@@ -2118,7 +2127,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\aattempt\x18\v \x01(\rR\aattempt\x12\x1d\n" +
 	"\abooking\x18\f \x01(\fH\x00R\abooking\x88\x01\x01B\n" +
 	"\n" +
-	"\b_booking\"\xa8\x06\n" +
+	"\b_booking\"\xc7\x06\n" +
 	"\n" +
 	"RunHistory\x12C\n" +
 	"\tbeginning\x18\x01 \x01(\v2%.troupe.actor.v1.RunHistory.BeginningR\tbeginning\x12;\n" +
@@ -2130,14 +2139,16 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"input_json\x18\x02 \x01(\tR\tinputJson\x12\x15\n" +
 	"\x06is_new\x18\x03 \x01(\bR\x05isNew\x120\n" +
 	"\x11replayed_outcomes\x18\x04 \x01(\rH\x00R\x10replayedOutcomes\x88\x01\x01B\x14\n" +
-	"\x12_replayed_outcomes\x1a\xd1\x01\n" +
+	"\x12_replayed_outcomes\x1a\xf0\x01\n" +
 	"\x05Entry\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.troupe.actor.v1.Run.Entry.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12#\n" +
 	"\rargument_hash\x18\x03 \x01(\x06R\fargumentHash\x12\x16\n" +
 	"\x06unsent\x18\x04 \x01(\bR\x06unsent\x12\x1c\n" +
 	"\tconverted\x18\x05 \x01(\bR\tconverted\x12$\n" +
-	"\x0eraised_at_call\x18\x06 \x01(\bR\fraisedAtCall\x1a\xdd\x01\n" +
+	"\x0eraised_at_call\x18\x06 \x01(\bR\fraisedAtCall\x12\x1d\n" +
+	"\n" +
+	"rewound_ms\x18\a \x01(\x03R\trewoundMs\x1a\xdd\x01\n" +
 	"\aOutcome\x12\x14\n" +
 	"\x05entry\x18\x01 \x01(\rR\x05entry\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x12\n" +

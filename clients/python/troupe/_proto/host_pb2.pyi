@@ -299,20 +299,22 @@ class RunHistory(_message.Message):
         time_ms: int
         def __init__(self, time_ms: _Optional[int] = ..., input_json: _Optional[str] = ..., is_new: bool = ..., replayed_outcomes: _Optional[int] = ...) -> None: ...
     class Entry(_message.Message):
-        __slots__ = ["argument_hash", "converted", "kind", "name", "raised_at_call", "unsent"]
+        __slots__ = ["argument_hash", "converted", "kind", "name", "raised_at_call", "rewound_ms", "unsent"]
         ARGUMENT_HASH_FIELD_NUMBER: _ClassVar[int]
         CONVERTED_FIELD_NUMBER: _ClassVar[int]
         KIND_FIELD_NUMBER: _ClassVar[int]
         NAME_FIELD_NUMBER: _ClassVar[int]
         RAISED_AT_CALL_FIELD_NUMBER: _ClassVar[int]
+        REWOUND_MS_FIELD_NUMBER: _ClassVar[int]
         UNSENT_FIELD_NUMBER: _ClassVar[int]
         argument_hash: int
         converted: bool
         kind: _virtual_pb2.Run.Entry.Kind
         name: str
         raised_at_call: bool
+        rewound_ms: int
         unsent: bool
-        def __init__(self, kind: _Optional[_Union[_virtual_pb2.Run.Entry.Kind, str]] = ..., name: _Optional[str] = ..., argument_hash: _Optional[int] = ..., unsent: bool = ..., converted: bool = ..., raised_at_call: bool = ...) -> None: ...
+        def __init__(self, kind: _Optional[_Union[_virtual_pb2.Run.Entry.Kind, str]] = ..., name: _Optional[str] = ..., argument_hash: _Optional[int] = ..., unsent: bool = ..., converted: bool = ..., raised_at_call: bool = ..., rewound_ms: _Optional[int] = ...) -> None: ...
     class Outcome(_message.Message):
         __slots__ = ["cancellation", "converted", "entry", "error", "json", "time_ms", "timed_out"]
         CANCELLATION_FIELD_NUMBER: _ClassVar[int]

@@ -43,6 +43,7 @@ class Mailer:
 
 class Format15Test(scale_cluster.ScaleTest):
     ARCHIVE = "workflows-15.tgz"
+    BACKUP_FORMAT = 7
 
     def setUp(self):
         super().setUp()
@@ -58,7 +59,7 @@ class Format15Test(scale_cluster.ScaleTest):
         self.assert_has_everything(n1)
 
     def test_its_backup_is_restored(self):
-        self.assertIn('"format":7,', (self.fixture / "backup/MANIFEST").read_text())
+        self.assertIn(f'"format":{self.BACKUP_FORMAT},', (self.fixture / "backup/MANIFEST").read_text())
         n1 = self.start_node(etcd_api.LISTEN, "--shards=4")
         self.troupe("restore", str(self.fixture / "backup"))
         self.assert_has_everything(n1)
@@ -103,6 +104,13 @@ class Format15Test(scale_cluster.ScaleTest):
 
 class Format16Test(Format15Test):
     ARCHIVE = "workflows-16.tgz"
+
+
+class StoredRunsTest(Format15Test):
+    """In the other fixtures, a run is the JSON state of an actor."""
+
+    ARCHIVE = "workflows-16-runs.tgz"
+    BACKUP_FORMAT = 8
 
 
 class Release07Test(Format15Test):

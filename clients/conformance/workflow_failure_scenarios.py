@@ -7,7 +7,7 @@ import node
 from job_scenarios import HOUR_MS, ONE_ATTEMPT
 from sdk_driver import Command
 from sdk_profile import SDK
-from workflow_scenarios import QUICK_RETRIES, REFUSED, WorkflowScenario, tags
+from workflow_scenarios import QUICK_RETRIES, REFUSED, WorkflowScenario, codes, tags
 from workflow_scripts import all_of, call, call_of, child, detach, first, get, keep, signal, sleep, tolerate
 
 
@@ -108,18 +108,30 @@ class WorkflowRetryTest(WorkflowScenario):
         self.assertGreaterEqual(self.result()[0], ended_ms)
 
     def test_a_rewind_keeps_a_cancellation_that_has_also_ended_the_loser_of_a_race(self) -> None:
-        worker = self.host_flow(self.peer, retry=ONE_ATTEMPT)
+        self.host_flow(self.peer, retry=ONE_ATTEMPT)
         self.block()
         self.start(keep("paid", signal("paid")), keep("expired", sleep(HOUR_MS)), first("paid", "expired"),
-                   sleep(HOUR_MS), call("charge"), undo=[call_of("undo", "refund", outage=self.name)])
+                   tolerate(sleep(HOUR_MS)), sleep(0), call("ship", outage=self.name))
         self.signal("paid", 1)
         self.await_entries(3)
         self.cancel()
         self.assert_ends("failed", "UNAVAILABLE", "outage")
         self.unblock()
         self.flow("retry", from_entry=2).result()
+        self.assertEqual(codes(self.result()), ["paid", "CANCELLED", "ship"])
+
+    def test_no_rewind_forgets_a_refund_that_is_still_owed(self) -> None:
+        worker = self.host_flow(self.peer, retry=ONE_ATTEMPT)
+        self.block()
+        self.start(call("charge"), signal("approve"), undo=[call_of("undo", "refund", outage=self.name)])
+        self.await_entries(2)
+        self.cancel()
+        self.assert_ends("failed", "UNAVAILABLE", "outage")
+        self.unblock()
+        self.assertIn("without an entry", self.assert_fails(self.flow("retry", from_entry=0), REFUSED)["message"])
+        self.flow("retry").result()
         self.assert_ends("cancelled", "CANCELLED")
-        self.assertEqual(tags(worker), ["refund", "refund"])
+        self.assertEqual(tags(worker), ["charge", "refund", "refund"])
 
 
 class WorkflowChildRetryTest(WorkflowScenario):

@@ -74,6 +74,12 @@ absl::Status RunMachine::CheckRewind(uint32_t from_entry) const {
   if (from_entry >= log_.entries().size()) {
     return absl::InvalidArgumentError(absl::StrCat(Escaped(name_), " has no entry ", from_entry));
   }
+  // The rewind would forget the steps that this compensation has yet to undo.
+  const pb::RunRecord::Made* compensation = FinalCompensationOf(log_);
+  if (compensation != nullptr && from_entry < compensation->entry() && CheckPlainRetry().ok()) {
+    return RetryRefusal(absl::StrCat("its compensation ", Quoted(compensation->name()),
+                                     " has failed; first retry the run without an entry, to finish that"));
+  }
   for (uint32_t position = from_entry; position < log_.entries().size(); ++position) {
     const RunLog::Entry& entry = log_.entries()[position];
     if (log_.open_calls().contains(position)) {
@@ -82,8 +88,8 @@ absl::Status RunMachine::CheckRewind(uint32_t from_entry) const {
     // The function would get the old result, although a compensation may have undone the child's work.
     if (!entry.made->child_id().empty() && entry.outcome != nullptr && !entry.outcome->has_error()) {
       return RetryRefusal(absl::StrCat("entry ", position, " is the child ", Escaped(RequestOf(position).target),
-                                       ", which has completed, and would not run again under that ID; name a later "
-                                       "entry, or delete both runs and start again"));
+                                       ", which has completed, and would not run again under that ID; if its work was "
+                                       "undone, delete both runs and start again"));
     }
   }
   return absl::OkStatus();

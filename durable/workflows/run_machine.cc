@@ -189,7 +189,7 @@ bool RunMachine::Cancel(bool withdraw, int64_t now_ms) {
     const RunLog::Entry& entry = log_.entries()[position];
     if (entry.made->compensates() || IsRetriedChild(*entry.made)) continue;
     if (entry.made->unsent()) {
-      FinishCancelled(position, now_ms);
+      FinishCancelled(position, now_ms, WasSent(*entry.made));
     } else if (entry.made->kind() == Run::Entry::CHILD ? is_news_to_children : withdraw && !entry.withdrawn) {
       Withdraw(position);
     }
@@ -235,10 +235,10 @@ void RunMachine::Finish(RunOutcome outcome, int64_t time_ms, std::optional<uint3
   Record(std::move(record));
 }
 
-void RunMachine::FinishCancelled(uint32_t entry, int64_t now_ms) {
+void RunMachine::FinishCancelled(uint32_t entry, int64_t now_ms, bool may_have_run) {
   RunOutcome outcome = OutcomeOfEntry(entry, absl::CancelledError("the run was cancelled"));
   outcome.set_cancellation(stored_.cancels());
-  outcome.mutable_error()->set_may_have_run(WasSent(*log_.entries()[entry].made));
+  outcome.mutable_error()->set_may_have_run(may_have_run);
   Finish(std::move(outcome), now_ms);
 }
 
@@ -395,14 +395,16 @@ std::optional<RunMachine::Request> RunMachine::Make(const RunCommand::Make& make
   if (make.kind() == Run::Entry::CHANGED) return std::nullopt;
   const bool is_cancelled = cancel_pending() && !recorded.compensates();
   if (is_cancelled && !is_retried_child) {
-    FinishCancelled(make.entry(), now_ms);
+    FinishCancelled(make.entry(), now_ms, was_sent_before);
     return std::nullopt;
   }
   if (make.oversize_bytes() != 0) {
     const std::string text =
         absl::StrCat("the argument of ", LabelOf(recorded), " has ", Grouped(make.oversize_bytes()),
                      " bytes, and the limit is ", Grouped(kMaxStepArgumentBytes), "; store large data in keys");
-    Finish(OutcomeOfEntry(make.entry(), absl::OutOfRangeError(text)), now_ms);
+    RunOutcome outcome = OutcomeOfEntry(make.entry(), absl::OutOfRangeError(text));
+    outcome.mutable_error()->set_may_have_run(was_sent_before);
+    Finish(std::move(outcome), now_ms);
     return std::nullopt;
   }
   if (!SendsRequest(make.kind())) return std::nullopt;

@@ -118,7 +118,7 @@ class RunMachine {
   // Starts a new history with this input, and with these signals of the old one.
   absl::Status Begin(std::string_view input_json, const std::set<uint32_t>& signals, int64_t now_ms);
   void Finish(RunOutcome outcome, int64_t time_ms, std::optional<uint32_t> signal = std::nullopt);
-  void FinishCancelled(uint32_t entry, int64_t now_ms);
+  void FinishCancelled(uint32_t entry, int64_t now_ms, bool may_have_run = false);
   // Finishes the waits that have a signal and the timers that are due, and finds the time of the next timer.
   void Settle(int64_t now_ms, Timers timers);
   void Withdraw(uint32_t entry);

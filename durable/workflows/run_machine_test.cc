@@ -239,6 +239,7 @@ TEST_F(StartedRunTest, ARetryKeepsACancellation) {
   Replay("commands { fail { error { code: 9 } unhandled: 0 } }");
   ASSERT_EQ(Retry(), "");
   EXPECT_THAT(Replay(Call(0)), testing::IsEmpty());
+  EXPECT_TRUE(Describe().entries(0).error().may_have_run()) << "it was sent before the retry";
   Replay("commands { raised: 1 } commands { fail { error { code: 9 } } }");
   ASSERT_EQ(Retry(/*from_entry=*/0), "");
   EXPECT_THAT(Replay(Call(0)), testing::IsEmpty()) << "the rewind has dropped the entry that had the cancellation";

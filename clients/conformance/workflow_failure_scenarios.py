@@ -189,7 +189,8 @@ class WorkflowChildRetryTest(WorkflowScenario):
 
     def test_no_rewind_drops_a_completed_child_that_has_an_id_of_its_own(self) -> None:
         self.start(child(call("charge"), id="payment"), self.ship, undo=[call_of("undo", "refund")])
-        self.assertIn(self.actor("payment"), self.assert_fails(self.retry_after_outage(from_entry=0), REFUSED)["message"])
+        refusal = self.assert_fails(self.retry_after_outage(from_entry=0), REFUSED)
+        self.assertIn(self.actor("payment"), refusal["message"])
 
 
 class WorkflowRestoreTest(WorkflowScenario, node.NodeTest):

@@ -64,7 +64,9 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
     const bool is_up = snapshot.map.nodes.empty() || conditions.IsUp(replica.node);
     const bool in_sync = counts_as_ready && is_up;
     counts.in_sync += in_sync;
-    counts.unwritable += in_sync && snapshot.unwritable.contains(replica.node);
+    // A full disk still takes deletes. But a quorum that needs it takes no new data, and can soon have no space at all.
+    const bool is_full = conditions.full_disks.contains(replica.node);
+    counts.unwritable += in_sync && (is_full || snapshot.unwritable.contains(replica.node));
   }
   return counts;
 }

@@ -115,6 +115,17 @@ TEST_F(FiniteDisksTest, AReplicaThatTakesNoEntriesIsNotInSync) {
   EXPECT_EQ(cluster.NodesMayFail("n1"), 0);
 }
 
+TEST_F(FiniteDisksTest, NoNodeMayFailWhileTheOthersNeedAFullDiskForTheirQuorum) {
+  ASSERT_TRUE(Form({900, 900, 150}));
+  ASSERT_TRUE(Fill(0, 40));
+  Resize("n3", 30);
+  ExpectStatus("the disk of node n3 is nearly full");
+  RunFor(absl::Seconds(5));
+  EXPECT_EQ(cluster.NodesMayFail("n1"), 0);
+  Resize("n3", 150);
+  EXPECT_TRUE(Eventually([&] { return cluster.NodesMayFail("n1") == 1; }));
+}
+
 TEST_F(FiniteDisksTest, AFullNodeAppendsTheFewBytesThatItLacks) {
   cluster.max_log_bytes = 64 << 20;
   StopANodeThatIsTight();

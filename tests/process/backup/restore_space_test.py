@@ -44,8 +44,12 @@ class RestoreSpaceTest(actor_backups.ActorBackupCase):
         self.troupe(Relay(self, self.source, unknown=unknown), "backup", self.backup)
 
     def leave_spare(self, spare: int) -> None:
-        self.disk.fill(leave=RESERVE + spare)
-        node.wait_until("the node has measured that", lambda: self.target.metric("troupe_disk_spare_bytes") <= spare)
+        def has_measured() -> bool:
+            # The node may free space before it measures again, as when it truncates the log of an earlier restore.
+            self.disk.top_up(leave=RESERVE + spare)
+            return bool(self.target.metric("troupe_disk_spare_bytes") <= spare)
+
+        node.wait_until("the node has measured that", has_measured)
 
     def reserved_bytes(self) -> float:
         return float(self.target.metric("troupe_disk_reserved_bytes"))

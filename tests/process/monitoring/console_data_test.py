@@ -234,7 +234,7 @@ async def trip(flow, note):
         self.find("#run-error", f"FAILED_PRECONDITION: {MARKUP} (FailedPreconditionError)")
         self.check_appearance("workflow-failed")
         self.find("#from-entry").send_keys("7", Keys.ENTER)
-        self.find("#repeat-now").send_keys(Keys.ENTER)
+        self.find("#repeat-now").click()
         self.find("#run-outcome.bad", "has no entry 7")
         self.find("#from-entry").clear()
         self.find("#retry").send_keys(Keys.ENTER)

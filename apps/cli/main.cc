@@ -165,6 +165,7 @@ ExitCode Prompt(Session& session, SessionClients& clients, Interrupts& interrupt
 bool NeedsCluster(const Invocation& invocation) {
   if (invocation.settings.help) return false;
   if (invocation.command == nullptr) return true;
+  if (invocation.Has("--backup")) return false;
   return invocation.subcommand ? invocation.subcommand->needs_cluster : invocation.command->needs_cluster;
 }
 

@@ -36,12 +36,23 @@ class BackupApi {
     uint32_t last_bucket = 0;
     uint32_t shards = 0;
   };
+  // See ChangePosition in backup.proto.
+  struct Position {
+    uint64_t offset = 0;  // 0 for none
+    uint64_t stamp = 0;
+
+    bool operator==(const Position&) const = default;
+  };
   struct HeldShard {
     uint64_t moment = 0;  // 0 if the shard has no keys and no system rows
     uint64_t revision = 0;
     uint32_t first_bucket = 0;
     uint32_t last_bucket = 0;
     bool has_system_rows = false;
+    // These two are set only in a snapshot.
+    uint64_t clock = 0;
+    Position position = {};
+    bool continuous = false;  // as it was passed to OpenSnapshot
   };
   struct Key {
     std::string key;
@@ -62,16 +73,33 @@ class BackupApi {
     uint32_t shard = 0;
     uint64_t moment = 0;
     std::string cursor = {};  // that of the previous part
-    std::vector<uint32_t> skip_buckets = {};
+    bool continuous = false;
   };
   struct ShardPart {
     std::vector<Key> keys;  // those of any one bucket ascend, also across parts
     std::string cursor;     // empty after the last part
     uint64_t leased_keys = 0;
   };
-  struct ShardHashes {
-    std::vector<uint64_t> hashes;  // one for each bucket of the shard; 0 for an empty one
-    std::string cursor;            // empty once the hashes are complete
+  // See ReadChangedRowsResponse in backup.proto.
+  struct ChangedRows {
+    std::vector<Key> keys;
+    std::vector<SystemRow> rows;
+    std::vector<SystemRow> deleted;
+    std::string cursor;  // empty after the last part
+  };
+  // See TrackBackupRequest in backup.proto.
+  struct Tracking {
+    uint64_t repository = 0;
+    absl::Duration interval = {};
+    std::vector<HeldShard> stored = {};
+    absl::Duration point_age = {};
+  };
+  // See BackupStatus in cluster.proto.
+  struct Progress {
+    bool has_point = false;
+    absl::Duration age = {};
+    absl::Duration interval = {};
+    bool late = false;
   };
 
   struct SystemQuery {
@@ -81,6 +109,7 @@ class BackupApi {
     std::string after_key = {};
     bool renew_only = false;      // reads nothing, and keeps the shard held
     bool with_keyspaces = false;  // without it, a part with rows of etcd keyspaces is an error
+    bool continuous = false;
   };
   struct SystemPart {
     std::vector<SystemRow> rows;  // ascending by kind and key; not empty if there are more
@@ -118,12 +147,17 @@ class BackupApi {
   virtual absl::StatusOr<uint64_t> RaiseRevisions(uint64_t highest_old_revision, absl::Duration timeout) = 0;
   // Reads a part of a held shard.
   virtual absl::StatusOr<ShardPart> ReadShard(const ShardQuery& query, absl::Duration timeout) = 0;
-  // Adds the next part of a held shard to the previous result, which is empty at first.
-  virtual absl::StatusOr<ShardHashes> HashShard(uint32_t shard, uint64_t moment, const ShardHashes& previous,
-                                                absl::Duration timeout) = 0;
+  // Reads a part of what has changed after the position. kOutOfRange if the shard does not know all of that.
+  virtual absl::StatusOr<ChangedRows> ReadChangedRows(uint64_t moment, Position after, const std::string& cursor,
+                                                      absl::Duration timeout) = 0;
 
   // Holds all shards at one point in time, and returns them in order. Their moments outlast changes of leader.
-  virtual absl::StatusOr<std::vector<HeldShard>> OpenSnapshot(absl::Duration timeout) = 0;
+  // Automatic splits wait for the calls of a backup, unless that is `continuous`.
+  virtual absl::StatusOr<std::vector<HeldShard>> OpenSnapshot(absl::Duration timeout, bool continuous = false) = 0;
+  virtual absl::Status CloseSnapshot(const std::vector<HeldShard>& shards, absl::Duration timeout) = 0;
+  // kAlreadyExists if this backup is continuous, and the cluster has a continuous backup to another repository.
+  virtual absl::Status TrackBackup(const Tracking& tracking, absl::Duration timeout) = 0;
+  virtual absl::Status ForgetBackup(absl::Duration timeout) = 0;
 
   // Writes the keys that do not exist.
   virtual absl::StatusOr<RestoredKeys> RestoreMissingKeys(const std::vector<Key>& keys, absl::Duration timeout) = 0;

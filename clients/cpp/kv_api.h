@@ -191,8 +191,10 @@ class KvApi {
     std::string split = {};
     // The keys in etcd keyspaces, which approximate_keys leaves out.
     uint64_t keyspace_keys = 0;
-    // The disk space of the history of watches, which approximate_bytes leaves out.
+    // The disk space of past changes for watches and backups, which approximate_bytes leaves out.
     uint64_t history_bytes = 0;
+    // None if no backup to a repository has run.
+    std::optional<BackupApi::Progress> backup = std::nullopt;
   };
 
   struct MemberView {

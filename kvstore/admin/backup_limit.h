@@ -1,4 +1,4 @@
-// Warns before the durable actors outgrow a backup. apps/cli/backup/backup_actors.cc enforces that limit.
+// Warns before the durable actors outgrow an archive. apps/cli/backup/archive_backup.cc enforces that limit.
 #ifndef TROUPE_KVSTORE_ADMIN_BACKUP_LIMIT_H_
 #define TROUPE_KVSTORE_ADMIN_BACKUP_LIMIT_H_
 
@@ -16,8 +16,8 @@ inline std::optional<Problem> BackupLimitWarning(uint64_t actor_bytes) {
   // The size is an estimate, and a backup adds some bytes to each row.
   if (gib < kLimitGiB * 2 / 3) return std::nullopt;
   return Problem{.summary = absl::StrCat("durable actors, topics and keyspaces hold about ", gib,
-                                         " GiB, and backups fail above about ", kLimitGiB, " GiB"),
-                 .remedy = "shorten the retention of topics, truncate journals, compact keyspaces, or delete actors"};
+                                         " GiB, and `backup -` fails above about ", kLimitGiB, " GiB"),
+                 .remedy = "back up to a directory or through rclone, which has no such limit"};
 }
 
 }  // namespace troupe

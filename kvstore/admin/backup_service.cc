@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/admin/backup_positions.h"
+#include "kvstore/admin/backup_tracking.h"
 #include "kvstore/admin/restore_mark.h"
 #include "kvstore/admin/verification.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -29,7 +30,7 @@ constexpr uint64_t kMaxVersion = uint64_t{1} << 62;
 // Leaves room for the versions of a restored cluster to be restored again.
 constexpr uint64_t kMaxOldRevision = kMaxVersion / 2;
 // A cursor is a key and a few bytes before it.
-constexpr size_t kMaxPassCursorBytes = kMaxKeyBytes + 16;
+constexpr size_t kMaxPassCursorBytes = kMaxKeyBytes + 64;
 // What an answer needs to be back before its caller gives up.
 constexpr Duration kWayBack = absl::Seconds(1);
 Duration LeaveWayBack(Duration timeout) { return std::max(timeout - kWayBack, timeout / 2); }
@@ -152,6 +153,45 @@ kv::v1::HoldShardResponse HeldShardOf(const ScanResult& scan, SlotRange slots) {
   response.set_first_bucket(slots.first / kSlotsPerBucket);
   response.set_last_bucket(slots.last / kSlotsPerBucket);
   response.set_has_system_rows(scan.has_system_rows);
+  response.set_clock(scan.clock);
+  if (scan.changes.offset != 0) {
+    response.mutable_position()->set_offset(scan.changes.offset);
+    response.mutable_position()->set_stamp(scan.changes.stamp);
+  }
+  return response;
+}
+
+void MoveKey(KeyRecord& from, uint64_t clock, kv::v1::BackupKey& to) {
+  to.set_key(std::move(from.key));
+  to.set_value(std::move(from.record.value));
+  to.set_version(from.record.version);
+  to.set_ttl_ms(from.record.TtlAt(clock));
+}
+
+void MoveSystemRow(KeyRecord& from, kv::v1::SystemRow& to) {
+  to.set_kind(static_cast<uint32_t>(from.kind));
+  to.set_key(std::move(from.key));
+  to.set_value(std::move(from.record.value));
+  to.set_version(from.record.version);
+}
+
+bool IsRestoreMark(const KeyRecord& row) { return row.kind == SystemKind::kActor && row.key == kRestoreMarkKey; }
+
+kv::v1::ReadChangedRowsResponse ChangedRowsResponseOf(BucketPart part) {
+  kv::v1::ReadChangedRowsResponse response;
+  response.set_cursor(std::move(part.next));
+  for (KeyRecord& each : part.records) {
+    if (IsRestoreMark(each)) continue;
+    // A full read leaves out the keys that have expired or have a lease, so their earlier values must go.
+    if (each.record.version == 0 || each.record.HasEnded(part.clock) || each.record.lease() != 0) {
+      each.record = {};
+      MoveSystemRow(each, *response.add_deleted());
+    } else if (each.kind == SystemKind::kNone) {
+      MoveKey(each, part.clock, *response.add_keys());
+    } else {
+      MoveSystemRow(each, *response.add_rows());
+    }
+  }
   return response;
 }
 
@@ -163,11 +203,7 @@ void MoveKeysToResponse(BucketPart& part, kv::v1::ReadShardResponse& response) {
       response.set_leased_keys(response.leased_keys() + 1);
       continue;
     }
-    kv::v1::BackupKey& key = *response.add_keys();
-    key.set_key(std::move(each.key));
-    key.set_value(std::move(each.record.value));
-    key.set_version(each.record.version);
-    key.set_ttl_ms(each.record.TtlAt(part.clock));
+    MoveKey(each, part.clock, *response.add_keys());
   }
 }
 
@@ -175,17 +211,13 @@ absl::StatusOr<kv::v1::ReadSystemRowsResponse> SystemRowsResponseOf(BucketPart p
   kv::v1::ReadSystemRowsResponse response;
   response.set_more(part.more);
   for (KeyRecord& each : part.records) {
-    if (each.kind == SystemKind::kActor && each.key == kRestoreMarkKey) continue;
+    if (IsRestoreMark(each)) continue;
     // A client that does not expect these would store them as actors' rows.
     if (each.kind == SystemKind::kEtcd && !with_keyspaces) {
       return absl::FailedPreconditionError(
           "the cluster has etcd keyspaces, which this client does not back up; set with_keyspaces");
     }
-    kv::v1::SystemRow& row = *response.add_rows();
-    row.set_kind(static_cast<uint32_t>(each.kind));
-    row.set_key(std::move(each.key));
-    row.set_value(std::move(each.record.value));
-    row.set_version(each.record.version);
+    MoveSystemRow(each, *response.add_rows());
   }
   return response;
 }
@@ -322,6 +354,48 @@ void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest& request, Dur
           *response.add_shards() = HeldShardOf(snapshot->shards[i], map.RangeOf(snapshot->ShardAt(i, map)));
         }
         done(std::move(response));
+      });
+}
+
+void BackupService::CloseSnapshot(const kv::v1::CloseSnapshotRequest& request, Duration,
+                                  Done<kv::v1::CloseSnapshotResponse> done) {
+  if (request.moments_size() > kBuckets) return done(absl::InvalidArgumentError("a snapshot has fewer moments"));
+  for (const uint64_t moment : request.moments()) {
+    const absl::StatusOr<ShardId> shard = ShardOfMoment(router_.routes(), moment);
+    if (shard.ok() && IsPinned(moment)) DropPinnedView(router_, *shard, moment);
+  }
+  done(kv::v1::CloseSnapshotResponse());
+}
+
+void BackupService::TrackBackup(const kv::v1::TrackBackupRequest& request, Duration timeout,
+                                Done<kv::v1::TrackBackupResponse> done) {
+  TrackBackupInShards(router_, request, LeaveWayBack(timeout))
+      .Then([done = std::move(done)](const absl::Status& status) mutable {
+        if (!status.ok()) return done(status);
+        done(kv::v1::TrackBackupResponse());
+      });
+}
+
+void BackupService::ForgetBackup(const kv::v1::ForgetBackupRequest&, Duration timeout,
+                                 Done<kv::v1::ForgetBackupResponse> done) {
+  ForgetBackupInShards(router_, LeaveWayBack(timeout))
+      .Then([done = std::move(done)](const absl::Status& status) mutable {
+        if (!status.ok()) return done(status);
+        done(kv::v1::ForgetBackupResponse());
+      });
+}
+
+void BackupService::ReadChangedRows(const kv::v1::ReadChangedRowsRequest& request, Duration timeout,
+                                    Done<kv::v1::ReadChangedRowsResponse> done) {
+  const absl::StatusOr<HeldBuckets> buckets = BucketsOfPass(router_, request.moment(), request.cursor());
+  if (!buckets.ok()) return done(buckets.status());
+  ReadBucketPart read{.view = request.moment(),
+                      .bucket = static_cast<int>(buckets->first),
+                      .changes = ChangePass{{request.after().offset(), request.after().stamp()}, request.cursor()}};
+  router_.ReadPart(buckets->shard, std::move(read), timeout)
+      .Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
+        if (!part.ok()) return done(part.status());
+        done(ChangedRowsResponseOf(*std::move(part)));
       });
 }
 

@@ -22,6 +22,13 @@ class BackupService {
   void HoldShard(const kv::v1::HoldShardRequest& request, Duration timeout, Done<kv::v1::HoldShardResponse> done);
   void OpenSnapshot(const kv::v1::OpenSnapshotRequest& request, Duration timeout,
                     Done<kv::v1::OpenSnapshotResponse> done);
+  void CloseSnapshot(const kv::v1::CloseSnapshotRequest& request, Duration timeout,
+                     Done<kv::v1::CloseSnapshotResponse> done);
+  void TrackBackup(const kv::v1::TrackBackupRequest& request, Duration timeout, Done<kv::v1::TrackBackupResponse> done);
+  void ForgetBackup(const kv::v1::ForgetBackupRequest& request, Duration timeout,
+                    Done<kv::v1::ForgetBackupResponse> done);
+  void ReadChangedRows(const kv::v1::ReadChangedRowsRequest& request, Duration timeout,
+                       Done<kv::v1::ReadChangedRowsResponse> done);
   void ReadShard(const kv::v1::ReadShardRequest& request, Duration timeout, Done<kv::v1::ReadShardResponse> done);
   void HashShard(const kv::v1::HashShardRequest& request, Duration timeout, Done<kv::v1::HashShardResponse> done);
   void RestoreKeys(const kv::v1::RestoreKeysRequest& request, Duration timeout, Done<kv::v1::RestoreKeysResponse> done);

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/admin/backup_limit.h"
+#include "kvstore/admin/backup_tracking.h"
 #include "kvstore/admin/placement_remedies.h"
 #include "kvstore/admin/placement_report.h"
 #include "kvstore/admin/placement_warnings.h"
@@ -189,7 +190,9 @@ class ClusterService::Gathering {
   Gathering(cluster::v1::GetStatusResponse status, Done<cluster::v1::GetStatusResponse> done)
       : status_(std::move(status)), done_(std::move(done)) {}
   ~Gathering() {
-    if (const std::optional<Problem> warning = BackupLimitWarning(actor_bytes_)) AddWarning(*warning);
+    // A cluster that is backed up to a repository does not depend on archives.
+    const std::optional<Problem> limit = BackupLimitWarning(actor_bytes_);
+    if (limit.has_value() && !status_.has_backup()) AddWarning(*limit);
     for (const auto& [warning, nodes] : warned_nodes_) {
       cluster::v1::Problem& out = *status_.add_warnings();
       out.set_summary(absl::StrCat(NodesText(nodes), ": ", warning.first));
@@ -318,6 +321,7 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
     if (!warning.expected) AppendWarning(warning.text, status);
   }
   for (const Problem& warning : SpaceWarnings(snapshot)) AppendWarning(warning, status);
+  AddBackupStatus(snapshot.shards, status);
   for (const auto& [shard, state] : snapshot.shards) {
     status.set_history_bytes(status.history_bytes() + snapshot.conditions.SizeOf(shard).history_bytes);
   }

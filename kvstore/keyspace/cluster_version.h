@@ -38,6 +38,8 @@ inline constexpr uint32_t kStandbyVersion = 16;
 inline constexpr uint32_t kFewerHeartbeatsVersion = 16;
 // Owners keep the runs of workflows, and requests can be withdrawn.
 inline constexpr uint32_t kWorkflowVersion = 16;
+// Shards note which rows change, for incremental backups.
+inline constexpr uint32_t kChangeNotesVersion = 16;
 // A node serves only at the version of the previous release, or a later one. It first raises an older cluster to that
 // version (kvstore/placement/version_raise.h).
 inline constexpr uint32_t kOldestServingVersion = 15;

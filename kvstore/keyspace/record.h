@@ -116,6 +116,16 @@ struct ScanRequest {
   ScanRange range = {};
 };
 
+// A place in the changes that a shard notes for backups (replica/commands/change_notes.h).
+struct ChangePosition {
+  uint64_t offset = 0;  // about the bytes of all notes up to here; 0 for no position
+  // The shard's clock at the last change. A cluster that was started from old copies of its disks passes the same
+  // offsets again, but at other times.
+  uint64_t stamp = 0;
+
+  bool operator==(const ChangePosition&) const = default;
+};
+
 // A stretch of a shard's keys, as it stood at one moment.
 struct ScanResult {
   // The shard's revision at that moment; 0 before its first write.
@@ -130,6 +140,8 @@ struct ScanResult {
   uint64_t clock = 0;
   // Set only on request (ScanShard).
   bool has_system_rows = false;
+  // Set only for a view of a cluster's snapshot, while the shard notes its changes.
+  ChangePosition changes = {};
 };
 
 }  // namespace troupe

@@ -16,10 +16,11 @@ enum class SystemKind : uint8_t {
   kActorDue = 3,  // when each of them has work to do
   kEtcd = 4,      // the keyspaces of etcd's API (kvstore/etcd/model/rows.h)
   // Transient kinds have a meaning only in their own cluster. They sort last, and backups leave them out.
-  kLease = 128,      // kvstore/leases/lease_rows.h
-  kHistory = 129,    // {TAG} position(8): a ShardChange, with its version (replica/commands/history.h)
-  kTxn = 130,        // transactions across shards (replica/commands/txn_rows.h)
-  kActorType = 131,  // {types}TYPE: a TypeDeclaration (durable/actors/hosts/type_catalog.h)
+  kLease = 128,       // kvstore/leases/lease_rows.h
+  kHistory = 129,     // {TAG} position(8): a ShardChange, with its version (replica/commands/history.h)
+  kTxn = 130,         // transactions across shards (replica/commands/txn_rows.h)
+  kActorType = 131,   // {types}TYPE: a TypeDeclaration (durable/actors/hosts/type_catalog.h)
+  kChangeNote = 132,  // {TAG} offset(8): a ShardChangeNote, for backups (replica/commands/change_notes.h)
 };
 
 // Like the history, these rows belong to a whole shard, so a split does not go by their tag (split/division.h).
@@ -31,7 +32,7 @@ constexpr bool IsTransient(SystemKind kind) { return kind >= SystemKind::kLease;
 // For kinds that come from another process.
 constexpr bool IsKnownKind(uint32_t kind) {
   return kind <= static_cast<uint32_t>(SystemKind::kEtcd) ||
-         (kind >= static_cast<uint32_t>(SystemKind::kLease) && kind <= static_cast<uint32_t>(SystemKind::kActorType));
+         (kind >= static_cast<uint32_t>(SystemKind::kLease) && kind <= static_cast<uint32_t>(SystemKind::kChangeNote));
 }
 
 }  // namespace troupe

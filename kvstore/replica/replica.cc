@@ -144,7 +144,7 @@ void Replica::Handle(RaftTick, Context& context) {
   p.reads.RejectNearDeadline(now);
   if (p.splitter.has_split()) return Advance(context);
   p.splitter.Tick(*p.raft, now);
-  if (p.leads() && p.trimmer.Tick(*p.raft, p.state.applied().history, now)) p.Wake();
+  if (p.leads() && p.trimmer.Tick(*p.raft, p.state.applied(), now)) p.Wake();
   if (p.leads() && p.cleaner.Tick(*p.raft, p.state.applied(), now)) p.Wake();
   p.transfer.Tick(*p.raft, p.desired(), now);
   ExpireKeys(context);
@@ -431,6 +431,7 @@ void Replica::Handle(GetShardState, Reply<ShardState> reply, Context& context) {
     state.oldest_intent_ms = std::max(host_.shard_clock->Now(context.Now()), oldest->clock) - oldest->clock;
     state.oldest_intent_home = TxnAttempt::Parse(oldest->lock.part->attempt).value().home;
   }
+  state.backup = replica::ProgressOfBackup(p.state.applied().tracking, host_.shard_clock->Now(context.Now()));
   p.splitter.AddProgress(state, context.Now());
   reply(std::move(state));
 }
@@ -446,6 +447,15 @@ void Replica::Handle(MarkContent, Reply<uint64_t> reply, Context& context) {
   }
   reply(proposed.index.value());
   Advance(context);
+}
+
+void Replica::Handle(TrackChanges track, Reply<uint64_t> reply, Context& context) {
+  if (parts_->splitter.has_split()) return reply(SplitError(shard_));
+  Parts& p = *parts_;
+  p.Wake();
+  if (!p.leads()) return reply(replica::NotLeaderError(shard_));
+  const uint64_t clock = host_.shard_clock->Now(context.Now());
+  if (p.tracker.Add(track, std::move(reply), *p.raft, p.state.applied(), clock)) Advance(context);
 }
 
 void Replica::Handle(GetContent get, Reply<CopyContent> reply, Context&) {

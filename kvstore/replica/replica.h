@@ -89,6 +89,7 @@ class Replica : public Actor<Replica> {
   void Handle(EndChangeWaits, Context& context);
   void Handle(GetShardState, Reply<ShardState> reply, Context& context);
   void Handle(MarkContent, Reply<uint64_t> reply, Context& context);
+  void Handle(TrackChanges track, Reply<uint64_t> reply, Context& context);
   void Handle(GetContent get, Reply<CopyContent> reply, Context& context);
   void Handle(ReadBucketPart read, Reply<BucketPart> reply, Context& context);
   void Handle(Distrust, Context& context);

@@ -27,6 +27,7 @@ void Replica::Advance(Context& context) {
   DriveRaft(context);
   const raft::LogIndex applied_before = p.state.applied_index();
   Apply(context);
+  p.tracker.Update(p.led_term(), p.state.applied());
   if (!p.splitter.idle()) AdvanceSplit(context);
   // Expiries are not paced, so they keep to one entry in a tick while a follower catches up.
   if (p.expiry.backlogged() && p.leads() && p.pacer.idle()) ExpireKeys(context);

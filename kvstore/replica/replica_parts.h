@@ -9,6 +9,7 @@
 #include "kvstore/replica/catch_up_gate.h"
 #include "kvstore/replica/checksums.h"
 #include "kvstore/replica/leadership/catch_up_pacer.h"
+#include "kvstore/replica/leadership/change_tracker.h"
 #include "kvstore/replica/leadership/history_trimmer.h"
 #include "kvstore/replica/leadership/inheritance_cleaner.h"
 #include "kvstore/replica/leadership/leader_transfer.h"
@@ -56,6 +57,7 @@ struct Replica::Parts {
         checksums(shard, slots, host.disk.states),
         truncator(shard, host),
         trimmer(shard, host, peers),
+        tracker(shard),
         cleaner(host),
         splitter(shard, host, state, membership, peers) {}
 
@@ -115,6 +117,7 @@ struct Replica::Parts {
   replica::Checksums checksums;
   replica::LogTruncator truncator;
   replica::HistoryTrimmer trimmer;
+  replica::ChangeTracker tracker;
   replica::InheritanceCleaner cleaner;
   replica::Splitter splitter;
   EarlyMessages early_messages;  // until `raft` is loaded

@@ -271,7 +271,8 @@ void ShardStateMachine::Evaluate() {
       if (!answer.has_value()) return;  // it has asked for more reads
       outcomes.push_back(*std::move(answer));
     }
-    // Replicas form different batches, so these two run after each entry. Otherwise their states would differ.
+    // Replicas form different batches, so these three run after each entry. Otherwise their states would differ.
+    NoteChanges();
     answered_.Forget(entry.clock, ScaleAt(reached));
     history_.Trim(batch.change, ScaleAt(reached));
   }
@@ -287,10 +288,17 @@ void ShardStateMachine::ApplyOperations(const LogCommand& command) {
     operation->Apply(pending_->input.records, batch.change);
     history_.Record(first, /*atomic=*/false, batch.change, batch.recorded);
     operation->ApplyToHistory(history_, batch.change);
+    operation->ApplyToNotes(notes_, batch.change);
     if (operation->CleansInheritance()) {
       ApplyCleanupStep(std::move(pending_->input.cleanup_step).value(), locks_, batch.change);
     }
   }
+}
+
+void ShardStateMachine::NoteChanges() {
+  StateChange& change = pending_->batch.change;
+  notes_.Add(pending_->noted_writes, change);
+  pending_->noted_writes = change.writes.size();
 }
 
 ShardStateMachine::Answer ShardStateMachine::AnswerRequest(WriteKeys& request, AnsweredRequests::Entry entry) {
@@ -363,6 +371,8 @@ void ShardStateMachine::CutPart() {
   EntryBatch& batch = pending_->batch;
   const size_t i = pending_->next_entry;
   const raft::Entry& entry = *batch.entries[i];
+  NoteChanges();
+  pending_->noted_writes = 0;
   EntryBatch& part = pending_->part.emplace();
   part.change = std::exchange(batch.change, {.applied = batch.change.applied});
   part.recorded = std::exchange(batch.recorded, {});
@@ -453,6 +463,9 @@ void ShardStateMachine::CheckInvariants(const AppliedPoint& next) const {
   const HistoryExtent& history = next.history;
   CHECK(history.last >= applied_.history.last && history.trimmed >= applied_.history.trimmed);
   CHECK(!history.enabled || (history.trimmed <= history.mark && history.mark <= history.last));
+  const ChangeTracking& tracking = next.tracking;
+  CHECK_GE(tracking.last.offset, applied_.tracking.last.offset);
+  CHECK(tracking.trimmed <= tracking.stored && tracking.stored <= tracking.last.offset);
   CHECK(!committed_.empty() || backlog_bytes_ == pending_->batch.bytes) << "applying everything ends the backlog";
   if (pending_->evaluated && !sealed()) {
     CHECK_EQ(pending_->batch.outcomes.size(), pending_->batch.entries.size()) << "each entry has its outcomes";

@@ -21,6 +21,7 @@
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/commands/answered_requests.h"
 #include "kvstore/replica/commands/batch_input.h"
+#include "kvstore/replica/commands/change_notes.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/commands/history.h"
 #include "kvstore/replica/commands/lock_table.h"
@@ -54,7 +55,7 @@ class ShardStateMachine {
   };
 
   ShardStateMachine(ShardId shard, SlotRange slots, const ReplicaHost& host)
-      : shard_(shard), slots_(slots), host_(host), history_(slots), txn_rows_(slots) {}
+      : shard_(shard), slots_(slots), host_(host), history_(slots), notes_(slots), txn_rows_(slots) {}
 
   // Fails if the deduplication table or an intent is damaged.
   absl::Status Open(StateId state, const AppliedPoint& applied, const std::vector<AnswersRow>& answers,
@@ -85,6 +86,7 @@ class ShardStateMachine {
   StateId id() const { return state_; }
   const AppliedPoint& applied() const { return applied_; }
   const ShardHistory& history() const { return history_; }
+  const ChangeNotes& notes() const { return notes_; }
   const LockTable& locks() const { return locks_; }
   const AnsweredRequests& answered() const { return answered_; }
   bool sealed() const { return applied_.sealed.has_value(); }
@@ -105,6 +107,7 @@ class ShardStateMachine {
     BatchInput input;                  // what has been read, as the evaluation has left it
     size_t next_entry = 0;       // where Evaluate continues; the number of that entry's outcomes tells at which request
     size_t rewritten_bytes = 0;  // the stored values that the current entry has put into the change
+    size_t noted_writes = 0;     // how many of the change's writes ChangeNotes has seen
     std::optional<EntryBatch> part = std::nullopt;  // set by CutPart, and written before the evaluation goes on
     bool deletes_ranges = false;  // whether a command has a range delete, which looks at keys that it does not name
     bool closed = false;          // whether the last entry allows no other after it: checksums, a seal or a cleanup
@@ -124,6 +127,7 @@ class ShardStateMachine {
   // Stops at a request that needs more reads, or a part to be written.
   void Evaluate();
   void ApplyOperations(const LogCommand& command);
+  void NoteChanges();
   // Whether the values that the request writes again are loaded. If not, it arranges their reads.
   bool LoadRewrittenValues(const WriteKeys& request);
   // Ends the change before the next request. Only a stored entry of release 0.3 rewrites enough for that.
@@ -163,6 +167,7 @@ class ShardStateMachine {
   const SlotRange slots_;
   const ReplicaHost& host_;
   const ShardHistory history_;
+  const ChangeNotes notes_;
   const TxnRows txn_rows_;
   StateId state_;         // the state in the store that reads and writes go to; FinishInstall replaces it
   AppliedPoint applied_;  // how far that state has got; it advances only when the store has taken a change

@@ -543,6 +543,10 @@ Future<ShardState> Router::State(ShardId shard, Duration timeout) { return AskSh
 
 Future<uint64_t> Router::Mark(ShardId shard, Duration timeout) { return AskShard(shard, MarkContent{}, timeout); }
 
+Future<uint64_t> Router::Track(ShardId shard, const TrackChanges& track, Duration timeout) {
+  return AskShard(shard, track, timeout);
+}
+
 Future<BucketPart> Router::ReadPart(ShardId shard, ReadBucketPart read, Duration timeout) {
   const uint64_t view = read.view;
   return AskHolderOrLeader(shard, view, std::move(read), timeout);

@@ -77,6 +77,7 @@ class Router {
   // A write runs at most once unless it is repeatable. After kUnknown and kDeadlineExceeded, it may have run.
   Future<ListenerAnswer> CallListener(ListenerCall call, Duration timeout);
   Future<uint64_t> Mark(ShardId shard, Duration timeout);
+  Future<uint64_t> Track(ShardId shard, const TrackChanges& track, Duration timeout);
   Future<BucketPart> ReadPart(ShardId shard, ReadBucketPart read, Duration timeout);
   // Goes to the holder of `view`, or with 0 to the leader.
   Future<ScanResult> Barrier(ShardId shard, BarrierStep step, uint64_t view, Duration timeout);

@@ -14,6 +14,8 @@ namespace troupe {
 ReadBucketPart ViewRenewal(const Router& router, ShardId shard, uint64_t view);
 // Drops the view of a ScanShard with `hold_view`, unless it is 0, without waiting.
 void DropHeldView(Router& router, ShardId shard, uint64_t view);
+// The same for one view of a snapshot.
+void DropPinnedView(Router& router, ShardId shard, uint64_t view);
 // Ends the snapshot's barrier and drops its views, without waiting. A shard whose view is 0 is told through its leader.
 void DropSnapshot(Router& router, const ClusterSnapshot& snapshot);
 

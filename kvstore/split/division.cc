@@ -16,6 +16,24 @@ void DropForeignValue(SlotRange slots, std::string& history_row) {
   history_row = change.SerializeAsString();
 }
 
+// Even a note without rows stays, because each note names the one before it.
+void DropForeignRows(SlotRange slots, std::string& note_row) {
+  internal::v1::ShardChangeNote all;
+  if (!all.ParseFromString(note_row) || all.kinds_size() != all.keys_size() || all.versions_size() != all.keys_size())
+    return;
+  internal::v1::ShardChangeNote own = all;
+  own.clear_kinds();
+  own.clear_keys();
+  own.clear_versions();
+  for (int i = 0; i < all.keys_size(); ++i) {
+    if (!slots.Contains(SlotOf(all.keys(i)))) continue;
+    own.add_kinds(all.kinds(i));
+    own.add_keys(all.keys(i));
+    own.add_versions(all.versions(i));
+  }
+  note_row = own.SerializeAsString();
+}
+
 }  // namespace
 
 std::string Inheritance::WithOwnTag(std::string key) const {
@@ -26,7 +44,7 @@ std::string Inheritance::WithOwnTag(std::string key) const {
 
 std::optional<std::string> Inheritance::KeyOf(SystemKind kind, const std::string& key) const {
   if (kind == SystemKind::kTxn && key.starts_with(kIntentRowPrefix)) return std::nullopt;
-  if (kind == SystemKind::kHistory) return WithOwnTag(key);
+  if (kind == SystemKind::kHistory || kind == SystemKind::kChangeNote) return WithOwnTag(key);
   if (kind == SystemKind::kLease && key.starts_with(kParticipantRowPrefix)) return WithOwnTag(key);
   return child_.slots.Contains(SlotOf(key)) ? std::optional(key) : std::nullopt;
 }
@@ -38,15 +56,14 @@ StateChange Inheritance::ShareOf(const StateChange& change) const {
     if (!key.has_value()) continue;
     KeyWrite& inherited = share.writes.emplace_back(write);
     inherited.key = *std::move(key);
-    if (write.kind == SystemKind::kHistory && inherited.value.has_value())
-      DropForeignValue(child_.slots, *inherited.value);
+    if (!inherited.value.has_value()) continue;
+    if (write.kind == SystemKind::kHistory) DropForeignValue(child_.slots, *inherited.value);
+    if (write.kind == SystemKind::kChangeNote) DropForeignRows(child_.slots, *inherited.value);
   }
   for (const Expiry& expiry : change.drop_expiries) {
     if (child_.slots.Contains(SlotOf(expiry.key))) share.drop_expiries.push_back(expiry);
   }
-  if (const std::optional<RowKey>& end = change.drop_system_rows_before; end.has_value()) {
-    share.drop_system_rows_before = RowKey(WithOwnTag(end->key), end->kind);
-  }
+  for (const auto& [kind, end] : change.drop_system_rows_before) share.drop_system_rows_before[kind] = WithOwnTag(end);
   return share;
 }
 

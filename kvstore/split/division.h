@@ -2,6 +2,7 @@
 //
 //   Most rows            go to the child with their slot, and so do the entries of the expiry index.
 //   History              goes to both, at the same positions, so that each serves every cursor. Its values go by slot.
+//   Change notes         go to both, likewise. Each keeps only the rows of its own slots.
 //   Lease participants   go to both, since either may have keys of the lease.
 //   Intents              go to neither: the seal has aborted them.
 //

@@ -33,7 +33,7 @@ void MirrorQueue::Add(StateChange change) {
   }
   StateChange& merged = changes_.back().change;
   std::ranges::move(change.writes, std::back_inserter(merged.writes));
-  if (change.drop_system_rows_before.has_value()) merged.drop_system_rows_before = change.drop_system_rows_before;
+  for (const auto& [kind, end] : change.drop_system_rows_before) merged.drop_system_rows_before[kind] = end;
   changes_.back().bytes += bytes;
   bytes_ += bytes;
 }

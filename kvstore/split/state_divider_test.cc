@@ -125,7 +125,7 @@ TEST_F(StateDividerTest, RowsOfTheWholeShardGoToBothChildrenOrNeither) {
   Begin();
   ASSERT_TRUE(divider_->CopyPiece(1000).value().last);
   Change({.writes = {{.key = "p/" + tag + "/1", .kind = SystemKind::kLease}},
-          .drop_system_rows_before = RowKey(tag + "2", SystemKind::kHistory)});
+          .drop_system_rows_before = {{SystemKind::kHistory, tag + "2"}}});
   Finish();
   for (const ChildState& child : children_) {
     const std::string own = TagWithin(child.slots);

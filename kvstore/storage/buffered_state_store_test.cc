@@ -192,7 +192,7 @@ StateChange RandomChange(uint64_t index, Random& random) {
   if (random.PerMille(20)) change.deferrable = false;
   if (random.PerMille(20)) change.drop_answers = raft::LogIndex(index - 1);
   if (random.PerMille(20)) change.drop_expiries = {{1001, RandomRow(random).key}};
-  if (random.PerMille(20)) change.drop_system_rows_before = RowKey("k4", SystemKind::kLease);
+  if (random.PerMille(20)) change.drop_system_rows_before[SystemKind::kLease] = "k4";
   if (random.PerMille(10)) change.replaces = {SystemPlace(), ""};
   if (random.PerMille(10)) change.layout = RowLayout::Ordered();
   return change;

@@ -9,6 +9,7 @@
 
 #include "actor/base/strong_int.h"
 #include "kvstore/keyspace/ids.h"
+#include "kvstore/keyspace/record.h"
 #include "kvstore/raft/types.h"
 
 namespace troupe {
@@ -62,6 +63,24 @@ struct HistoryExtent {
   bool operator==(const HistoryExtent&) const = default;
 };
 
+// What a shard keeps for backups (replica/commands/change_notes.h). Times are by the shard's clock.
+struct ChangeTracking {
+  bool enabled = false;  // whether changes are noted
+  // Always `trimmed <= stored <= last.offset`.
+  ChangePosition last = {};
+  uint64_t stored = 0;   // a restore point has the changes up to this offset
+  uint64_t trimmed = 0;  // the notes up to this offset are gone
+  uint64_t trimmed_at = 0;
+
+  uint64_t repository = 0;    // where the backup stores its points; 0 if there is no backup
+  uint64_t interval_ms = 0;   // 0 unless the backup is continuous
+  uint64_t backed_up_at = 0;  // the time of its newest point, or without one that of its start
+  bool has_point = false;
+
+  uint64_t note_bytes() const { return last.offset - trimmed; }
+  bool operator==(const ChangeTracking&) const = default;
+};
+
 // How far a child of a split has got with dropping what it has inherited for other keys
 // (replica/commands/inheritance_cleanup.h).
 struct CleanupProgress {
@@ -96,6 +115,7 @@ struct AppliedPoint {
   // The number of attempts to split the shard that were withdrawn. The Seal of any of those is void.
   uint32_t split_attempt = 0;
   CleanupProgress cleanup = {};  // changes only in a child of a split
+  ChangeTracking tracking = {};
 
   bool operator==(const AppliedPoint&) const = default;
 };

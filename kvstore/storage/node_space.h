@@ -17,7 +17,7 @@ namespace troupe {
 // An estimate of the disk space that a replica's state takes.
 struct StateSize {
   uint64_t bytes = 0;
-  uint64_t history_bytes = 0;  // the part of `bytes` that is the history of watches
+  uint64_t history_bytes = 0;  // the part of `bytes` that is the history of watches, or change notes
 
   bool operator==(const StateSize&) const = default;
 };

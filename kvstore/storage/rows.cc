@@ -67,6 +67,31 @@ HistoryExtent Get(const wire::AppliedRow::History& from) {
           .bytes_since_mark = from.bytes_since_mark()};
 }
 
+void Set(const ChangeTracking& tracking, wire::AppliedRow::Tracking& to) {
+  to.set_enabled(tracking.enabled);
+  to.set_last_offset(tracking.last.offset);
+  to.set_last_stamp(tracking.last.stamp);
+  to.set_stored(tracking.stored);
+  to.set_trimmed(tracking.trimmed);
+  to.set_trimmed_at(tracking.trimmed_at);
+  to.set_repository(tracking.repository);
+  to.set_interval_ms(tracking.interval_ms);
+  to.set_backed_up_at(tracking.backed_up_at);
+  to.set_has_point(tracking.has_point);
+}
+
+ChangeTracking Get(const wire::AppliedRow::Tracking& from) {
+  return {.enabled = from.enabled(),
+          .last = {from.last_offset(), from.last_stamp()},
+          .stored = from.stored(),
+          .trimmed = from.trimmed(),
+          .trimmed_at = from.trimmed_at(),
+          .repository = from.repository(),
+          .interval_ms = from.interval_ms(),
+          .backed_up_at = from.backed_up_at(),
+          .has_point = from.has_point()};
+}
+
 void Set(const CleanupProgress& cleanup, wire::AppliedRow::Cleanup& to) {
   to.set_history_through(cleanup.history_through);
   to.set_history_end(cleanup.history_end);
@@ -170,6 +195,7 @@ std::string EncodeApplied(const AppliedPoint& applied) {
   row.set_shard(applied.shard);
   row.set_split_attempt(applied.split_attempt);
   if (applied.cleanup != CleanupProgress()) Set(applied.cleanup, *row.mutable_cleanup());
+  if (applied.tracking != ChangeTracking()) Set(applied.tracking, *row.mutable_tracking());
   return Encode(row, applied.partial_requests == 0 ? kVersion : kPartialEntryVersion);
 }
 
@@ -188,6 +214,7 @@ absl::StatusOr<AppliedPoint> DecodeApplied(std::string_view row) {
   applied.shard = static_cast<ShardId>(from.shard());
   applied.split_attempt = from.split_attempt();
   applied.cleanup = Get(from.cleanup());
+  applied.tracking = Get(from.tracking());
   return applied;
 }
 

@@ -66,8 +66,8 @@ struct StateChange {
   std::vector<Expiry> drop_expiries = {};
   // All between these two places of a StateView is removed before anything is written.
   std::optional<std::pair<std::string, std::string>> replaces = std::nullopt;
-  // The system rows of this kind that sort before this key are removed, after `writes` are written.
-  std::optional<RowKey> drop_system_rows_before = std::nullopt;
+  // The system rows of each of these kinds that sort before its key are removed, after `writes` are written.
+  std::map<SystemKind, std::string> drop_system_rows_before = {};
   // The state's layout from this change on, also for its writes. Rows that exist do not move by themselves.
   std::optional<RowLayout> layout = std::nullopt;
   // Lets the store keep the change in a buffer, until a change that is not deferrable (buffered_state_store.h). While
@@ -104,6 +104,8 @@ class StateView {
   // The first point there is if nothing was applied to the state.
   virtual const AppliedPoint& applied() const = 0;
   virtual const RowLayout& layout() const = 0;
+  // Also finds a key that has reached its end.
+  virtual absl::StatusOr<std::optional<Record>> Find(const RowKey& row) = 0;
   // Scans the keys of these slots, in byte order. Keys that have reached their end are left out.
   virtual absl::StatusOr<ScanResult> Scan(SlotRange slots, const ScanRequest& request) = 0;
   // Passes the system rows in [from, to) to `visit`, ascending, until it returns false. It may use this view. Unlike

@@ -343,7 +343,7 @@ TEST_P(StateStoreTest, SystemRowsAreImportedReplacedAndDropped) {
 
 TEST_P(StateStoreTest, TheFirstSystemRowsOfOneKindCanBeDropped) {
   Apply(kOne, {Put("a", "key", 1), Row("a", "1"), Row("a", "2", kLaterKind), Row("c", "4", kLaterKind)}, At(1));
-  const StateChange trim{.writes = {Row("b", "3", kLaterKind)}, .drop_system_rows_before = RowKey("c", kLaterKind)};
+  const StateChange trim{.writes = {Row("b", "3", kLaterKind)}, .drop_system_rows_before = {{kLaterKind, "c"}}};
   ASSERT_TRUE(store_->Apply(kOne, trim).ok());
   EXPECT_THAT(RowsInPieces(**store_->OpenView(kOne)), ElementsAre("0:a=key", "1:a=1", "255:c=4"));
 }

@@ -24,7 +24,7 @@ size_t BufferedBytes(const StateChange& change) {
 }  // namespace
 
 bool WriteBuffer::Accepts(const StateChange& change) {
-  const bool deletes_rows = change.replaces.has_value() || change.drop_system_rows_before.has_value() ||
+  const bool deletes_rows = change.replaces.has_value() || !change.drop_system_rows_before.empty() ||
                             change.drop_answers != raft::LogIndex() || !change.drop_expiries.empty();
   const auto changes_expiries = [](const KeyWrite& write) { return write.expires != 0 || write.former_expires != 0; };
   return change.deferrable && change.applied.has_value() && !change.layout.has_value() && !deletes_rows &&

@@ -8,6 +8,7 @@
 
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/slots.h"
+#include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/commands/content_requests.h"
 #include "kvstore/replica/commands/requests.h"
 #include "kvstore/store/record_wire.h"
@@ -21,6 +22,21 @@ struct WireFormat<MarkContent> {
   static constexpr std::string_view kName = "kv.MarkContent";
   static Proto ToProto(MarkContent) { return {}; }
   static absl::StatusOr<MarkContent> FromProto(Proto) { return MarkContent{}; }
+};
+
+template <>
+struct WireFormat<TrackChanges> {
+  using Proto = internal::v1::ShardTrackChanges;
+  static constexpr std::string_view kName = "kv.TrackChanges";
+  static Proto ToProto(const TrackChanges& track) {
+    Proto out;
+    EncodeTrackingStep(track, out);
+    return out;
+  }
+  static absl::StatusOr<TrackChanges> FromProto(const Proto& proto) {
+    if (const std::optional<TrackChanges> track = DecodeTrackingStep(proto)) return *track;
+    return absl::InvalidArgumentError("unknown step of tracking changes");
+  }
 };
 
 template <>
@@ -96,6 +112,12 @@ struct WireFormat<ReadBucketPart> {
       pass.mutable_skip_buckets()->Add(read.pass->skip_buckets.begin(), read.pass->skip_buckets.end());
       pass.mutable_hashes()->Add(read.pass->hashes.begin(), read.pass->hashes.end());
     }
+    if (read.changes.has_value()) {
+      Proto::Changes& changes = *out.mutable_changes();
+      changes.set_after_offset(read.changes->after.offset);
+      changes.set_after_stamp(read.changes->after.stamp);
+      changes.set_cursor(read.changes->cursor);
+    }
     return out;
   }
   static absl::StatusOr<ReadBucketPart> FromProto(Proto proto) {
@@ -111,6 +133,9 @@ struct WireFormat<ReadBucketPart> {
       read.pass = ShardPass{pass.cursor(),
                             {pass.skip_buckets().begin(), pass.skip_buckets().end()},
                             {pass.hashes().begin(), pass.hashes().end()}};
+    }
+    if (const Proto::Changes& changes = proto.changes(); proto.has_changes()) {
+      read.changes = ChangePass{{changes.after_offset(), changes.after_stamp()}, changes.cursor()};
     }
     return read;
   }

@@ -25,6 +25,7 @@ inline absl::Status CheckStep(const internal::v1::ShardWriteKey& write) {
                      write.action() <= static_cast<uint32_t>(TxnStep::Action::kReleaseLease) &&
                      write.relation() <= static_cast<uint32_t>(TxnStep::Relation::kGreater) &&
                      write.lease() <= kMaxLeaseId && write.kind() != static_cast<uint32_t>(SystemKind::kHistory) &&
+                     write.kind() != static_cast<uint32_t>(SystemKind::kChangeNote) &&
                      (write.kind() != static_cast<uint32_t>(SystemKind::kTxn) || !TxnRows::IsIntent(write.key()));
   return valid ? absl::OkStatus() : absl::InvalidArgumentError("malformed step of a transaction");
 }

@@ -79,6 +79,8 @@ struct WireFormat<ScanResult> {
     out.set_view(result.view);
     out.set_clock(result.clock);
     out.set_has_system_rows(result.has_system_rows);
+    out.set_change_offset(result.changes.offset);
+    out.set_change_stamp(result.changes.stamp);
     return out;
   }
   static absl::StatusOr<ScanResult> FromProto(Proto proto) {
@@ -87,7 +89,8 @@ struct WireFormat<ScanResult> {
                       .more = proto.more(),
                       .view = proto.view(),
                       .clock = proto.clock(),
-                      .has_system_rows = proto.has_system_rows()};
+                      .has_system_rows = proto.has_system_rows(),
+                      .changes = {proto.change_offset(), proto.change_stamp()}};
     for (internal::v1::ShardScanEntry& entry : *proto.mutable_entries())
       result.entries.push_back(shard_wire::FromProto(entry));
     return result;

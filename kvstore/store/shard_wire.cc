@@ -36,6 +36,11 @@ struct WireFormat<ShardState> {
     out.set_oldest_intent_home(state.oldest_intent_home);
     out.set_split_copied_bytes(state.split_copied_bytes);
     out.set_split_attempt(state.split_attempt);
+    if (state.backup.has_value()) {
+      out.mutable_backup()->set_age_ms(state.backup->age_ms);
+      out.mutable_backup()->set_interval_ms(state.backup->interval_ms);
+      out.mutable_backup()->set_has_point(state.backup->has_point);
+    }
     for (const CopyState& copy : state.copies) {
       Proto::Copy& to = *out.add_copies();
       to.set_node(copy.node);
@@ -61,6 +66,9 @@ struct WireFormat<ShardState> {
     state.oldest_intent_home = static_cast<ShardId>(proto.oldest_intent_home());
     state.split_copied_bytes = proto.split_copied_bytes();
     state.split_attempt = proto.split_attempt();
+    if (const Proto::Backup& backup = proto.backup(); proto.has_backup()) {
+      state.backup = {backup.age_ms(), backup.interval_ms(), backup.has_point()};
+    }
     for (const Proto::Copy& copy : proto.copies()) {
       state.copies.push_back({.node = copy.node(),
                               .voter = copy.voter(),
@@ -104,7 +112,7 @@ struct WireFormat<ListenerAnswer> {
 
 void ExposeStore(Cluster& cluster) {
   cluster.Expose<Replica, ReadKey, WriteKeys, ScanShard, GetShardState, MarkContent, GetContent, Distrust,
-                 ReadBucketPart, ReadChanges, BarrierStep, ReadKeyBatch, ListenerCall>();
+                 ReadBucketPart, ReadChanges, BarrierStep, ReadKeyBatch, ListenerCall, TrackChanges>();
   cluster.Expose<Store, GetStorageStats, GetOwnProblems, CheckFiles, ScanShards>();
 }
 

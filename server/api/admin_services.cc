@@ -61,7 +61,10 @@ void ServeIdentify(const ApiCall& call, const internal::v1::IdentifyRequest&) {
 // For the calls that show a backup or restore to be running.
 template <auto kLogic>
 void DeferringSplits(const ApiCall& call, typename LogicTraits<decltype(kLogic)>::Request& request) {
-  call.backend.node.backup().NoteCall();
+  // A continuous backup would defer them for ever.
+  bool continuous = false;
+  if constexpr (requires { request.continuous(); }) continuous = request.continuous();
+  if (!continuous) call.backend.node.backup().NoteCall();
   LogicTraits<decltype(kLogic)>::template Serve<kLogic>(call, request);
 }
 
@@ -106,6 +109,10 @@ ApiService BackupRpcs() {
       // Every read of a backup names the moment that one of these two calls gives.
       {"HoldShard", Unary<DeferringSplits<&BackupService::HoldShard>>(), allow::kAdminDataTransfer},
       {"OpenSnapshot", Unary<DeferringSplits<&BackupService::OpenSnapshot>>(), allow::kAdminDataTransfer},
+      {"CloseSnapshot", Unary<&BackupService::CloseSnapshot>(), allow::kAdmin},
+      {"TrackBackup", Unary<&BackupService::TrackBackup>(), allow::kAdmin},
+      {"ForgetBackup", Unary<&BackupService::ForgetBackup>(), allow::kAdminAction},
+      {"ReadChangedRows", Unary<&BackupService::ReadChangedRows>(), allow::kAdmin, reading},
       {"ReadShard", Unary<DeferringSplits<&BackupService::ReadShard>>(), allow::kAdmin, reading},
       {"ReadSystemRows", Unary<DeferringSplits<&BackupService::ReadSystemRows>>(), allow::kAdmin, reading},
       {"HashShard", Unary<DeferringSplits<&BackupService::HashShard>>(), allow::kAdmin},
@@ -113,7 +120,7 @@ ApiService BackupRpcs() {
       {"RestoreSystemRows", Unary<&BackupService::RestoreSystemRows>(), allow::kAdminOpaqueAction},
       {"RaiseRevisions", Unary<DeferringSplits<&BackupService::RaiseRevisions>>(), allow::kAdminDataTransfer},
       {"RestoreActorRows", Unary<DeferringSplits<&BackupService::RestoreActorRows>>(), allow::kAdminDataTransfer},
-      {"TrackActorRestore", Unary<DeferringSplits<&BackupService::TrackActorRestore>>(), allow::kAdminDataTransfer},
+      {"TrackActorRestore", Unary<&BackupService::TrackActorRestore>(), allow::kAdminDataTransfer},
   };
   return {"troupe.kv.v1.BackupService", ServiceHealth::kWithStore, rows};
 }

@@ -95,6 +95,22 @@ void AddCoordination(const WatchStats& watch, const LeaseCounters& leases, size_
              static_cast<double>(lock_waiters));
 }
 
+// A node that leads no shard knows of no backup.
+void AddBackup(const States& states, MetricsText& page) {
+  std::optional<BackupProgress> latest;
+  for (const std::optional<ShardState>& state : states) {
+    if (!state.has_value() || !state->backup.has_value()) continue;
+    if (!latest.has_value() || state->backup->age_ms < latest->age_ms) latest = state->backup;
+  }
+  if (!latest.has_value()) return;
+  page.Gauge("troupe_backup_age_seconds",
+             "Age of the newest restore point, or of a continuous backup that has none yet.", {},
+             static_cast<double>(latest->age_ms) / 1000);
+  if (latest->interval_ms == 0) return;
+  page.Gauge("troupe_backup_interval_seconds", "Interval of the continuous backup, if there is one.", {},
+             static_cast<double>(latest->interval_ms) / 1000);
+}
+
 void AddTransactions(const TxnCounters& counters, const States& states, MetricsText& page) {
   uint64_t intents = 0, waiters = 0, oldest_ms = 0;
   for (const std::optional<ShardState>& state : states) {
@@ -187,8 +203,9 @@ void AddSpace(const NodeSpace& space, MetricsText& page) {
     page.Gauge("troupe_replica_size_bytes", "Estimated disk space of each replica on this node that has data.", labels,
                static_cast<double>(size.bytes));
     if (size.history_bytes == 0) continue;
-    page.Gauge("troupe_replica_history_bytes", "The part of a replica's size that is history for watches, if any.",
-               labels, static_cast<double>(size.history_bytes));
+    page.Gauge("troupe_replica_history_bytes",
+               "The part of a replica's size that is past changes for watches and backups, if any.", labels,
+               static_cast<double>(size.history_bytes));
   }
   page.Gauge("troupe_disk_reserved_bytes", "Space that running snapshot transfers, splits and restores have reserved.",
              {}, static_cast<double>(space.reserved_bytes));
@@ -333,6 +350,7 @@ void AddStoreMetrics(const NodeParts& parts, const std::vector<std::optional<Sha
   AddCoordination(parts.node.watch().stats(), parts.node.leases().counters(), parts.node.locks().waiters(), page);
   AddTransactions(parts.node.transactions().counters(), states, page);
   AddRaft(states, parts.disk.writer, parts.node.health().events(), page);
+  AddBackup(states, page);
   AddPacing(parts.node.health(), page);
   AddPlacement(parts.node, states, page);
   if (parts.etcd_requests != nullptr) AddEtcdRequests(*parts.etcd_requests, page);

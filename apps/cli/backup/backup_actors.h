@@ -1,21 +1,19 @@
-// Backs up the rows of one shard's durable actors and keyspaces, into files of a few megabytes. The same rows give the
-// same files, so a shard whose rows are unchanged adds nothing to a directory.
+// Writes the rows of durable actors and keyspaces into files of a few megabytes, in the order that a restore needs.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_ACTORS_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_ACTORS_H_
 
-#include <atomic>
-#include <cstddef>
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string>
-#include <vector>
+#include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "apps/cli/backup/backup_format.h"
 #include "apps/cli/backup/backup_writer.h"
-#include "apps/cli/output/progress_line.h"
 #include "clients/cpp/backup_api.h"
+#include "kvstore/keyspace/system_kind.h"
 
 namespace troupe {
 
@@ -28,33 +26,48 @@ enum class ActorRestoreStage : uint8_t {
   kDue,        // these rows wake the actors
 };
 
+// kvstore/etcd/model/rows.h has the keys.
+inline bool IsKeyspaceHead(SystemKind kind, std::string_view key) {
+  return kind == SystemKind::kEtcd && key.starts_with('h');
+}
+enum class KeyspaceState : uint8_t { kOpen, kLoading, kDeleting, kDamaged };
+KeyspaceState StateOfKeyspace(const std::string& head);
+
+struct ActorCounts {
+  void Add(const BackupApi::SystemRow& row);
+
+  uint64_t actors = 0;
+  uint64_t queued_messages = 0;
+  uint64_t open_keyspaces = 0;
+};
+
 struct ShardActors {
   std::multimap<ActorRestoreStage, BackupFile> files;
-  uint64_t count = 0;
-  uint64_t queued_messages = 0;
+  ActorCounts counts;
 };
 
 class ActorBackup {
  public:
-  // `files` counts those of all shards.
-  ActorBackup(BackupWriter& writer, ProgressLine& progress, std::atomic<size_t>& files)
-      : writer_(writer), progress_(progress), files_(files) {}
+  explicit ActorBackup(BackupWriter& writer) : writer_(writer) {}
 
-  absl::Status Add(const std::vector<BackupApi::SystemRow>& rows);
+  absl::Status Add(std::span<const BackupApi::SystemRow> rows);
   absl::StatusOr<ShardActors> Finish() &&;
 
  private:
   absl::Status Flush();
 
   BackupWriter& writer_;
-  ProgressLine& progress_;
-  std::atomic<size_t>& files_;
   ShardActors actors_;
   // The next file. Rows come in key order, so the stage changes only a few times.
   ActorRestoreStage stage_ = ActorRestoreStage::kQueues;
   std::string pending_;
   uint64_t pending_rows_ = 0;
 };
+
+// Sets the manifest's actors and keyspaces, if there are any.
+void AddActorFiles(std::span<const ShardActors> shards, BackupManifest& manifest);
+// The same for its users, whose file this writes.
+absl::Status WriteUsers(std::span<const BackupApi::SystemRow> rows, BackupWriter& writer, BackupManifest& manifest);
 
 }  // namespace troupe
 

@@ -48,25 +48,11 @@ std::optional<uint64_t> MaxBytesOfFile(const std::string& name) {
   return IsBucketFile(name) ? uint64_t{INT64_MAX} : kMaxBackupFileBytes;
 }
 
-// The files of an archive, one after the other in a scratch file.
-struct UnpackedArchive {
-  LocalFile scratch;
-  std::map<std::string, FileExtent> files = {};
-
-  // A BackupReader::Loader.
-  absl::Status Load(const std::string& name, uint64_t max_bytes, const ByteSink& sink) const {
-    const auto found = files.find(name);
-    if (found == files.end()) return absl::NotFoundError(name);
-    if (found->second.bytes > max_bytes) return absl::OutOfRangeError(name);
-    return scratch.Read(found->second, sink);
-  }
-};
-
 // libarchive ignores padding, and accepts an archive without its end marker. This class checks both as well, so that
 // every truncation and every changed byte outside a header is noticed. Headers have their own checksums.
 class ArchiveUnpacker {
  public:
-  ArchiveUnpacker(const ArchiveStream& in, UnpackedArchive& to) : in_(in), to_(to) {}
+  ArchiveUnpacker(const ArchiveStream& in, ScratchFiles& to) : in_(in), to_(to) {}
 
   absl::Status Run() {
     archive_read_support_format_tar(archive_.get());
@@ -169,7 +155,7 @@ class ArchiveUnpacker {
   }
 
   const ArchiveStream& in_;
-  UnpackedArchive& to_;
+  ScratchFiles& to_;
   absl::Status input_;
   std::string directory_;  // that of all files, such as "./"
   std::string chunk_;      // the last that was read
@@ -243,7 +229,7 @@ absl::Status BackupArchiveWriter::Check(bool succeeded) {
 absl::StatusOr<BackupReader> ReadBackupArchive(const ArchiveStream& in) {
   absl::StatusOr<LocalFile> scratch = LocalFile::CreateInTmpdir();
   if (!scratch.ok()) return scratch.status();
-  const auto unpacked = std::make_shared<UnpackedArchive>(UnpackedArchive{*std::move(scratch)});
+  const auto unpacked = std::make_shared<ScratchFiles>(ScratchFiles{*std::move(scratch)});
   if (absl::Status whole = ArchiveUnpacker(in, *unpacked).Run(); !whole.ok()) return whole;
   return BackupReader::Open("the archive's file ",
                             [unpacked](const std::string& name, uint64_t max_bytes, const ByteSink& sink) {

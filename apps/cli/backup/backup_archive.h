@@ -1,4 +1,4 @@
-// A backup as one tar archive: the files of a backup directory, with MANIFEST last. An archive that was cut off has no
+// A backup as one tar archive: the files of backup_format.h, with MANIFEST last. An archive that was cut off has no
 // manifest or no end marker, so it is never taken for a backup.
 //
 // It is ustar, with a pax header for a file of 8 GiB or more. A reader accepts the files in any order and in any one
@@ -32,7 +32,8 @@ class BackupArchiveWriter final : public BackupWriter {
 
   absl::Status Write(const BackupFile& entry, const ByteSource& contents) override;
   absl::StatusOr<LocalFile> CreateScratch() override { return LocalFile::CreateInTmpdir(); }
-  absl::Status Commit(const BackupManifest& manifest) override;
+  // Completes the archive, after all other calls.
+  absl::Status Commit(const BackupManifest& manifest);
 
  private:
   absl::Status Add(const std::string& name, uint64_t bytes, const ByteSource& contents) TROUPE_REQUIRES(mutex_);

@@ -1,13 +1,9 @@
 #include "apps/cli/backup/backup_command.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/backup/backup_directory.h"
 #include "apps/cli/backup/backup_leased_keys.h"
-#include "apps/cli/commands/local_path.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -34,35 +30,15 @@ ArchiveStream StandardStream(CommandCall call, int fd) {
   return {fd, std::max(kMaxPipeStall, call.invocation.settings.patience), call.print.console().interrupted};
 }
 
+std::shared_ptr<Destination> DestinationOf(CommandCall call, const std::string& name) {
+  return MakeDestination(name, call.invocation.settings.patience, call.print.console().interrupted);
+}
+
 ExitCode FilesFailed(CommandCall call, const absl::Status& status) {
   if (absl::IsCancelled(status)) return call.print.Interrupted();
   const absl::string_view why = status.message();
   return call.print.Error(Escaped({why.data(), why.size()}),
                           absl::IsDataLoss(status) ? ExitCode::kUnhealthy : ExitCode::kUsage);
-}
-
-absl::Status CheckBackupSource(CommandCall call, const std::string& source) {
-  if (source != "-") return CheckLocalPath(source);
-  if (call.print.console().values == nullptr) return absl::InvalidArgumentError("standard input cannot be read here");
-  if (isatty(STDIN_FILENO) == 0) return absl::OkStatus();
-  return absl::InvalidArgumentError("standard input is a terminal; pipe or redirect an archive into the command");
-}
-
-absl::StatusOr<BackupReader> OpenBackup(CommandCall call, const std::string& source) {
-  const bool piped = source == "-";
-  if (piped) call.print.console().values = nullptr;
-  absl::StatusOr<BackupReader> backup =
-      piped ? ReadBackupArchive(StandardStream(call, STDIN_FILENO)) : BackupDirectory::OpenToRead(source);
-  if (backup.ok() && backup->manifest().incomplete()) {
-    call.print.Note("warning: this backup is incomplete: it was made during an unfinished restore or import");
-  }
-  return backup;
-}
-
-uint64_t BytesOfFiles(const google::protobuf::RepeatedPtrField<BackupFile>& files) {
-  uint64_t bytes = 0;
-  for (const BackupFile& file : files) bytes += file.bytes();
-  return bytes;
 }
 
 std::string KeptText(const BackupManifest& manifest, const BackupOutcome& outcome) {
@@ -103,7 +79,7 @@ ExitCode PrintBackupSummary(Printer& print, std::string_view done, const BackupM
     if (outcome.raised_revision != 0) json.Id("revisions_above", outcome.raised_revision);
     if (outcome.point_in_time) json.Bool("point_in_time", true);
     if (manifest.incomplete()) json.Bool("incomplete", true);
-    print.Line(json.ToString());
+    print.Line(json.Text("time", manifest.made()).ToString());
     return ExitCode::kDone;
   }
   const uint64_t written = outcome.restored_keys.has_value() ? outcome.restored_keys->written : keys;
@@ -116,12 +92,14 @@ ExitCode PrintBackupSummary(Printer& print, std::string_view done, const BackupM
                    KeyspacesText(manifest), manifest.has_system_rows() ? ", with users and roles" : "",
                    KeptText(manifest, outcome), SkippedLeasedKeys(manifest.leased_keys()));
   if (outcome.point_in_time) text += "; one point in time";
+  if (outcome.shows_time) text += ": " + Harmless(manifest.made());
   if (manifest.incomplete()) text += "; incomplete";
   print.Ok(text);
   return ExitCode::kDone;
 }
 
 absl::Status VerifyBucketFile(CommandCall call, const BackupReader& backup, const BackupFile& bucket) {
+  if (backup.verified()) return absl::OkStatus();
   return backup.ReadKeys(bucket, [&](const BackupReader::Keys&) {
     return call.print.interrupted() ? absl::CancelledError("interrupted") : absl::OkStatus();
   });

@@ -1,8 +1,9 @@
-// What the commands backup (run_backup.cc) and restore (run_restore.cc) share: opening a backup, and printing results.
+// What the commands backup (run_backup.cc) and restore (run_restore.cc) share: their streams, and printing results.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_COMMAND_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_COMMAND_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -12,6 +13,7 @@
 #include "apps/cli/backup/backup_archive.h"
 #include "apps/cli/backup/backup_format.h"
 #include "apps/cli/backup/backup_reader.h"
+#include "apps/cli/backup/repository/destination.h"
 #include "apps/cli/commands/command_call.h"
 #include "clients/cpp/backup_api.h"
 
@@ -19,19 +21,17 @@ namespace troupe {
 
 // Standard input or output, as the stream of an archive.
 ArchiveStream StandardStream(CommandCall call, int fd);
+std::shared_ptr<Destination> DestinationOf(CommandCall call, const std::string& name);
 // Prints an error about a backup's files, and returns its exit code.
 ExitCode FilesFailed(CommandCall call, const absl::Status& status);
 
-// Whether `source` can name a backup to read: a local directory, or - for an archive on standard input.
-absl::Status CheckBackupSource(CommandCall call, const std::string& source);
-absl::StatusOr<BackupReader> OpenBackup(CommandCall call, const std::string& source);
 // kDataLoss: the file is damaged.
 absl::Status VerifyBucketFile(CommandCall call, const BackupReader& backup, const BackupFile& bucket);
-uint64_t BytesOfFiles(const google::protobuf::RepeatedPtrField<BackupFile>& files);
 
 // What a summary says besides the contents of the manifest.
 struct BackupOutcome {
   bool point_in_time = false;
+  bool shows_time = false;  // in the text; JSON always has it
   uint64_t raised_revision = 0;
   std::optional<BackupApi::RestoredKeys> restored_keys = std::nullopt;
   bool kept_actors = false;

@@ -95,9 +95,15 @@ std::set<std::string> ListedFileNames(const BackupManifest& manifest) {
   return names;
 }
 
+uint64_t BytesOfFiles(const google::protobuf::RepeatedPtrField<BackupFile>& files) {
+  uint64_t bytes = 0;
+  for (const BackupFile& file : files) bytes += file.bytes();
+  return bytes;
+}
+
 absl::Time TimeOfBackup(const BackupManifest& manifest) {
   absl::Time time;
-  return absl::ParseTime(absl::RFC3339_sec, manifest.made(), &time, nullptr) ? time : absl::InfinitePast();
+  return absl::ParseTime(absl::RFC3339_full, manifest.made(), &time, nullptr) ? time : absl::InfinitePast();
 }
 
 uint32_t BackupFormatAt(uint32_t cluster_version) {

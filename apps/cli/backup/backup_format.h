@@ -1,21 +1,21 @@
-// The files of a backup, whether they are in a directory or in an archive. MANIFEST lists a file for each bucket that
-// has keys, one for the users, and any number for actors and keyspaces. Their names contain their checksums.
+// The files of a plain backup: those of an archive, or of a directory that release 0.7 or earlier has written. MANIFEST
+// lists a file for each bucket that has keys, one for the users, and any number for actors and keyspaces. Their names
+// contain their checksums. A repository has other files (repository/point_format.h).
 //
 // Error messages of this folder contain paths as they are; escape them before printing.
 //
 //   MANIFEST              a BackupManifest as one line of JSON, then a line with its checksum
 //   BUCKET-CHECKSUM.keys  a serialized RestoreKeysRequest of any size, with versions and remaining TTLs
 //   system-CHECKSUM.rows  a serialized RestoreSystemRowsRequest; up to about 4 MiB for actors and keyspaces
-//   LOCK, MANIFEST.tmp    locked while a backup is written; the next manifest, or briefly a spool file
+//   LOCK                  empty; locked while a backup writes to the directory
 //
 // A manifest's unknown fields are ignored. It is damaged if it fails its checksum, exceeds 4 MiB or 32 levels, or lists
 // another kind of name. A file is damaged if it is missing, is larger than listed, or has another checksum or count.
 //
 // Up to 35,000 files of rows each hold one stage of one shard. The stages are restored in this order: keyspaces, under
 // closed heads; queues, ticks, timeouts, dead letters and events; expiring rows; heads; suspensions and the due index.
-// An incremental backup reads all system rows, but only the buckets that have changed or have TTLs or leased keys.
 //
-// Read next: backup_writer.h and backup_reader.h, and then cluster_backup.h.
+// Read next: backup_writer.h and backup_reader.h, and then archive_backup.cc.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_FORMAT_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_FORMAT_H_
 
@@ -68,6 +68,7 @@ bool IsBucketFile(const std::string& name);
 // None if the name is not of these two forms.
 std::optional<std::string> ChecksumInFileName(const std::string& name);
 std::set<std::string> ListedFileNames(const BackupManifest& manifest);
+uint64_t BytesOfFiles(const google::protobuf::RepeatedPtrField<BackupFile>& files);
 
 // The row that exists while etcd's authentication is enabled.
 inline constexpr char kEtcdLoginRequiredKey[] = "{auth}etcd";

@@ -14,12 +14,11 @@ ExitCode BackupGaps::Check(const std::vector<std::string>& skipped_keyspaces) {
   for (const std::string& name : skipped_keyspaces) {
     Add("skipped keyspace " + Escaped(name) + ", whose restore or import is unfinished");
   }
-  if (gaps_.empty() || (call_.invocation.Has("--allow-incomplete") && !replaces_backup_)) return ExitCode::kDone;
+  if (gaps_.empty() || (call_.invocation.Has("--allow-incomplete") && !follows_backup_)) return ExitCode::kDone;
   return call_.print.Error(
-      absl::StrCat("the backup would be incomplete, so ",
-                   replaces_backup_ ? "the previous one was kept" : "none was made",
+      absl::StrCat("the backup would be incomplete, so none was made",
                    "\n  troupe status says how to finish the restore or import; to save the rest now, ",
-                   replaces_backup_ ? "name a new directory and " : "", "use --allow-incomplete"),
+                   follows_backup_ ? "name a new directory and " : "", "use --allow-incomplete"),
       ExitCode::kUnhealthy);
 }
 

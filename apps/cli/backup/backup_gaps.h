@@ -1,7 +1,8 @@
 // Finds out whether a backup lacks data because a restore or an import was unfinished, and whether it may be kept.
 //
 // The backup that is being restored may be the only one with that data. So an incomplete backup needs
-// --allow-incomplete, and even then never replaces an earlier one. Its manifest marks it as incomplete.
+// --allow-incomplete, and even then never follows an earlier one, in whose place a restore would
+// take it. Its manifest marks it as incomplete.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_GAPS_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_GAPS_H_
 
@@ -17,7 +18,7 @@ namespace troupe {
 
 class BackupGaps {
  public:
-  BackupGaps(CommandCall call, bool replaces_backup) : call_(call), replaces_backup_(replaces_backup) {}
+  BackupGaps(CommandCall call, bool follows_backup) : call_(call), follows_backup_(follows_backup) {}
 
   // To be called before the snapshot, and again before the commit. Unless it returns kDone, it has printed why the
   // backup must stop.
@@ -30,7 +31,7 @@ class BackupGaps {
   void Add(const std::string& gap);
 
   const CommandCall call_;
-  const bool replaces_backup_;
+  const bool follows_backup_;
   std::optional<uint64_t> restore_id_;  // the cluster's latest restore, at the previous check
   std::set<std::string> gaps_;
 };

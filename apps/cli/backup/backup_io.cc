@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <climits>
 #include <cstdlib>
+#include <filesystem>
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
@@ -20,6 +21,13 @@ namespace {
 
 constexpr uint64_t kReadPieceBytes = 256 << 10;
 constexpr int kInterruptCheckMs = 100;
+constexpr char kTemporaryName[] = "/troupe-backup.XXXXXX";
+constexpr char kTmpdirRemedy[] = "; set TMPDIR to a writable directory with enough space";
+
+std::string Tmpdir() {
+  const char* const variable = std::getenv("TMPDIR");
+  return variable == nullptr || *variable == '\0' ? "/tmp" : variable;
+}
 
 absl::Status StreamError(const char* doing, int error) {
   const std::string cause = error == EPIPE ? "the program that reads it has closed the pipe; see that program's error"
@@ -41,18 +49,9 @@ absl::StatusOr<LocalFile> LocalFile::Open(const std::string& path, int flags) {
   return opened;
 }
 
-absl::StatusOr<LocalFile> LocalFile::CreateScratch(const std::string& path) {
-  LocalFile created("the temporary file " + path, "");
-  created.descriptor_ = file::Descriptor(open(path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (created.descriptor_.get() < 0 || unlink(path.c_str()) != 0) return created.Error("create", errno);
-  return created;
-}
-
 absl::StatusOr<LocalFile> LocalFile::CreateInTmpdir() {
-  const char* const variable = std::getenv("TMPDIR");
-  const std::string directory = variable == nullptr || *variable == '\0' ? "/tmp" : variable;
-  LocalFile created("a temporary file in " + directory, "; set TMPDIR to a writable directory with enough space");
-  std::string path = directory + "/troupe-backup.XXXXXX";
+  LocalFile created("a temporary file in " + Tmpdir(), kTmpdirRemedy);
+  std::string path = Tmpdir() + kTemporaryName;
   created.descriptor_ = file::Descriptor(mkostemp(path.data(), O_CLOEXEC));
   if (created.descriptor_.get() < 0 || unlink(path.c_str()) != 0) return created.Error("create", errno);
   return created;
@@ -83,13 +82,40 @@ absl::Status LocalFile::Read(FileExtent extent, const ByteSink& sink) const {
   return absl::OkStatus();
 }
 
-absl::Status LocalFile::Sync() const {
-  return fsync(descriptor_.get()) == 0 ? absl::OkStatus() : Error("write", errno);
-}
-
 absl::Status LocalFile::Error(const char* doing, int error) const {
   return absl::InternalError(
       absl::StrCat("cannot ", doing, " ", name_, ": ", std::generic_category().message(error), remedy_));
+}
+
+absl::StatusOr<std::map<std::string, LocalFile>> OpenFilesIn(const std::string& directory,
+                                                             const std::vector<std::string>& names) {
+  std::map<std::string, LocalFile> files;
+  for (const std::string& name : names) {
+    const std::string path = std::filesystem::path(directory) / name;
+    std::error_code error;
+    const std::filesystem::file_type type = std::filesystem::status(path, error).type();
+    if (type == std::filesystem::file_type::not_found) continue;
+    if (!error && type != std::filesystem::file_type::regular)
+      return absl::InternalError(absl::StrCat("cannot read ", path, ": not a regular file"));
+    absl::StatusOr<LocalFile> file = LocalFile::Open(path, O_RDONLY);
+    if (!file.ok()) return file.status();
+    files.emplace(name, *std::move(file));
+  }
+  return files;
+}
+
+absl::StatusOr<std::string> CreateDirectoryInTmpdir() {
+  std::string path = Tmpdir() + kTemporaryName;
+  if (mkdtemp(path.data()) != nullptr) return path;
+  return absl::InternalError(absl::StrCat("cannot create a temporary directory in ", Tmpdir(), ": ",
+                                          std::generic_category().message(errno), kTmpdirRemedy));
+}
+
+absl::Status ScratchFiles::Load(const std::string& name, uint64_t max_bytes, const ByteSink& sink) const {
+  const auto found = files.find(name);
+  if (found == files.end()) return absl::NotFoundError(name);
+  if (found->second.bytes > max_bytes) return absl::OutOfRangeError(name);
+  return scratch.Read(found->second, sink);
 }
 
 absl::Status ArchiveStream::Write(std::string_view bytes) const {

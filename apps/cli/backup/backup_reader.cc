@@ -41,7 +41,8 @@ absl::StatusOr<BackupReader> BackupReader::Open(std::string place, Loader load) 
   return reader;
 }
 
-absl::Status BackupReader::ReadKeys(const BackupFile& bucket, const std::function<absl::Status(Keys)>& take) const {
+absl::Status BackupReader::ReadKeys(const BackupFile& bucket, const KeySink& take) const {
+  if (merged_keys_ != nullptr) return merged_keys_(take);
   // The manifest has only the checksum of the whole file, so a first pass derives one for each part.
   RunningChecksum whole;
   std::vector<uint64_t> checksums;
@@ -87,10 +88,7 @@ absl::StatusOr<BackupReader::SystemRows> BackupReader::ReadUsers() const {
 
 absl::StatusOr<std::string> BackupReader::Load(const std::string& name, uint64_t max_bytes) const {
   std::string bytes;
-  const absl::Status loaded = load_(name, max_bytes, [&](std::string_view piece) {
-    bytes.append(piece);
-    return absl::OkStatus();
-  });
+  const absl::Status loaded = load_(name, max_bytes, AppendingTo(bytes));
   if (!loaded.ok()) return LoadError(loaded, name, max_bytes);
   return bytes;
 }

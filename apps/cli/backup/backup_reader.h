@@ -23,6 +23,12 @@ class BackupReader {
   // Gives a file to the sink: kNotFound if there is none, and kOutOfRange if it is too large. The message of any other
   // error is complete.
   using Loader = std::function<absl::Status(const std::string& name, uint64_t max_bytes, const ByteSink& sink)>;
+  using KeySink = std::function<absl::Status(Keys)>;
+  using KeySource = std::function<absl::Status(const KeySink&)>;
+
+  // For a restore point that was merged. Its manifest has one entry for all keys, which come from `keys`.
+  BackupReader(BackupManifest manifest, Loader load, KeySource keys)
+      : load_(std::move(load)), merged_keys_(std::move(keys)), manifest_(std::move(manifest)) {}
 
   // `place` precedes the name of a file in messages. Errors are those of DecodeManifest, and:
   //   kNotFound: there is no MANIFEST.
@@ -30,12 +36,14 @@ class BackupReader {
   static absl::StatusOr<BackupReader> Open(std::string place, Loader load);
 
   const BackupManifest& manifest() const { return manifest_; }
+  // Whether all files were checked when it was opened.
+  bool verified() const { return merged_keys_ != nullptr; }
 
   // The rest returns kDataLoss if the file is gone, or not as it was written.
 
   // Gives the keys to `take` in small parts, and returns its first error. The file may have any size. No key comes from
   // a damaged file, even if that changes meanwhile.
-  absl::Status ReadKeys(const BackupFile& bucket, const std::function<absl::Status(Keys)>& take) const;
+  absl::Status ReadKeys(const BackupFile& bucket, const KeySink& take) const;
   absl::StatusOr<SystemRows> ReadSystemRows(const BackupFile& entry) const;
   // None if the backup has no such file.
   absl::StatusOr<SystemRows> ReadUsers() const;
@@ -51,6 +59,7 @@ class BackupReader {
 
   std::string place_;
   Loader load_;
+  KeySource merged_keys_;
   BackupManifest manifest_;
 };
 

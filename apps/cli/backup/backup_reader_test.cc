@@ -34,7 +34,6 @@ class RepeatedKeyBackup : public BackupWriter {
     });
   }
   absl::StatusOr<LocalFile> CreateScratch() final { return LocalFile::Open("/dev/null", O_RDWR); }
-  absl::Status Commit(const BackupManifest&) final { return absl::OkStatus(); }
 
   void Damage(size_t at) { serialized_key_[at] ^= 0x40; }
 

@@ -20,8 +20,7 @@ absl::Status BackupSpool::Add(const std::vector<BackupApi::Key>& keys) {
     (void)one.AppendToString(&bucket.buffered);
     const std::string_view added = std::string_view(bucket.buffered).substr(before);
     bucket.checksum.Add(added);
-    bucket.hash.Add(key.key, key.value, key.version, key.ttl_ms != 0);
-    bucket.has_ttls = bucket.has_ttls || key.ttl_ms != 0;
+    ++bucket.keys;
     bucket.bytes += added.size();
     buffered_bytes_ += added.size();
     if (buffered_bytes_ <= max_buffered_bytes_) continue;
@@ -52,11 +51,9 @@ absl::StatusOr<BackupFile> BackupSpool::WriteNext() {
   buffered_bytes_ -= bucket.buffered.size();
   BackupFile entry;
   entry.set_bucket(next.key());
-  entry.set_keys(bucket.hash.keys);
+  entry.set_keys(bucket.keys);
   entry.set_bytes(bucket.bytes);
   entry.set_checksum(bucket.checksum.Text());
-  entry.set_content_hash(HashText(bucket.hash.hash));
-  entry.set_has_ends(bucket.has_ttls);
   entry.set_file(BucketFileName(entry.bucket(), entry.checksum()));
   absl::Status written = writer_.Write(entry, [&](const ByteSink& sink) {
     for (const FileExtent& extent : bucket.spilled) {

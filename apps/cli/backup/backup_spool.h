@@ -16,7 +16,6 @@
 #include "apps/cli/backup/backup_io.h"
 #include "apps/cli/backup/backup_writer.h"
 #include "clients/cpp/backup_api.h"
-#include "kvstore/keyspace/content_hash.h"
 
 namespace troupe {
 
@@ -38,8 +37,7 @@ class BackupSpool {
     std::string buffered;
     uint64_t bytes = 0;
     RunningChecksum checksum;
-    ContentHash hash;
-    bool has_ttls = false;
+    uint64_t keys = 0;
   };
 
   absl::Status Spill();

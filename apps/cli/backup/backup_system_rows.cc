@@ -81,7 +81,8 @@ absl::StatusOr<bool> ReadRowsBetween(BackupApi& api, uint32_t shard, const Backu
                                .moment = held.moment,
                                .after_kind = static_cast<uint32_t>(after.kind),
                                .after_key = after.key,
-                               .with_keyspaces = true};
+                               .with_keyspaces = true,
+                               .continuous = held.continuous};
   const auto is_beyond = [&](const BackupApi::SystemRow& row) {
     const auto kind = static_cast<SystemKind>(row.kind);
     return kind == before.kind ? row.key >= before.key : kind > before.kind;

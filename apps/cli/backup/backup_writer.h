@@ -1,4 +1,4 @@
-// Where a backup goes: a directory (backup_directory.h) or an archive (backup_archive.h).
+// Where the files of a backup go: into an archive (backup_archive.h), or into TMPDIR when a restore point is merged.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_WRITER_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_WRITER_H_
 
@@ -18,15 +18,9 @@ class BackupWriter {
  public:
   virtual ~BackupWriter() = default;
 
-  // Stores a file, unless it is there already. It counts once Commit has its entry.
+  // Stores a file, unless it is there already. It counts once the manifest has its entry.
   virtual absl::Status Write(const BackupFile& entry, const ByteSource& contents) = 0;
   virtual absl::StatusOr<LocalFile> CreateScratch() = 0;
-  // Completes the backup, after all other calls.
-  virtual absl::Status Commit(const BackupManifest& manifest) = 0;
-  // In place of Commit: removes what was written, if that is possible.
-  virtual void Discard() {}
-  // Whether Commit would replace an earlier backup.
-  virtual bool replaces_backup() const { return false; }
 
   // `bytes` is a serialized RestoreSystemRowsRequest with that many rows.
   absl::StatusOr<BackupFile> WriteSystemRows(const std::string& bytes, uint64_t rows) {

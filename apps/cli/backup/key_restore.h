@@ -1,12 +1,14 @@
-// Writes those of a backup's keys that the cluster lacks, in parallel batches that together have at most kMaxPageBytes.
+// Writes those of a backup's keys that the cluster lacks, with several batches in flight while the next is read.
 #ifndef TROUPE_APPS_CLI_BACKUP_KEY_RESTORE_H_
 #define TROUPE_APPS_CLI_BACKUP_KEY_RESTORE_H_
 
 #include <cstddef>
-#include <vector>
+#include <deque>
+#include <future>
 
 #include "absl/status/status.h"
-#include "apps/cli/backup/backup_parallel.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "apps/cli/backup/backup_reader.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/progress_line.h"
@@ -24,18 +26,28 @@ class KeyRestore {
   const BackupApi::RestoredKeys& counts() const { return counts_; }
 
  private:
+  struct SentBatch {
+    size_t keys = 0;
+    size_t bytes = 0;
+    absl::Time sent;
+    std::future<absl::StatusOr<BackupApi::RestoredKeys>> result;
+  };
+
   absl::Status Add(BackupReader::Keys keys);
-  absl::Status Flush();
-  void Count(size_t sent, BackupApi::RestoredKeys result);
+  absl::Status Send();
+  absl::Status AwaitOldest();
 
   const CommandCall call_;
   ProgressLine& progress_;
   const bool cluster_had_keys_;
   BackupApi::RestoredKeys counts_;
-  CallWindow window_;
-  std::vector<BackupReader::Keys> batches_;
-  size_t batched_keys_ = 0;
-  size_t batched_bytes_ = 0;
+  BackupReader::Keys batch_;
+  size_t batch_bytes_ = 0;
+  // How many batches may be in flight. It grows while they are quick, which hides the distance to the cluster, and
+  // shrinks when they are slow, since more of them would then only queue up and time out.
+  size_t window_ = 1;
+  size_t bytes_in_flight_ = 0;
+  std::deque<SentBatch> in_flight_;  // last, because destroying it waits for calls that use the other members
 };
 
 }  // namespace troupe

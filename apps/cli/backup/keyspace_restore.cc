@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "apps/cli/backup/backup_actors.h"
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/commands/keys/run_keyspace.h"
 #include "clients/cpp/internal/calls/keyspace_calls.h"
@@ -18,9 +19,6 @@
 
 namespace troupe {
 namespace {
-
-// kvstore/etcd/model/rows.h has the keys.
-bool IsKeyspaceHead(const BackupApi::SystemRow& row) { return row.key.starts_with('h'); }
 
 // Every commit rewrites the head, so it identifies the keyspace's contents. Clusters store the result, so it must be
 // the same in every release.
@@ -56,7 +54,7 @@ absl::Status KeyspaceRestore::VerifyFiles() {
       const std::string_view name = TagOf(row.key);
       if (!chosen.empty() && std::ranges::count(chosen, name) == 0) continue;
       selected_bytes_ += row.key.size() + row.value.size();
-      if (IsKeyspaceHead(row)) heads_.emplace(name, row);
+      if (IsKeyspaceHead(SystemKind::kEtcd, row.key)) heads_.emplace(name, row);
     }
   }
   for (const std::string& name : chosen) {
@@ -135,7 +133,8 @@ absl::Status KeyspaceRestore::WriteFile(BackupReader::SystemRows rows) {
   std::map<std::string, BackupReader::SystemRows> by_name;
   for (BackupApi::SystemRow& row : rows) {
     const auto head = heads_.find(TagOf(row.key));
-    if (head != heads_.end() && !IsKeyspaceHead(row)) by_name[head->first].push_back(std::move(row));
+    if (head != heads_.end() && !IsKeyspaceHead(SystemKind::kEtcd, row.key))
+      by_name[head->first].push_back(std::move(row));
   }
   for (const auto& [name, own] : by_name) {
     for (const std::span<const BackupApi::SystemRow> batch : SplitIntoBatches(own)) {

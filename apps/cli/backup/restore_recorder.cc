@@ -18,7 +18,7 @@ uint64_t IdOfBackup(const BackupManifest& manifest) {
 
 std::string DescribeBackup(const BackupManifest& manifest) {
   return Escaped(absl::StrCat("the backup of cluster ", manifest.cluster_id().substr(0, 8), " from ",
-                              manifest.made().substr(0, 20)));
+                              manifest.made().substr(0, 24)));
 }
 
 absl::Status SetRestoring(CommandCall call, bool restoring, const std::string& origin, Patience& patience) {

@@ -1,179 +1,183 @@
-// backup: saves the cluster's data, or verifies a backup.
-#include <signal.h>
-#include <unistd.h>
-
+// backup: saves the cluster's data, and lists and verifies what was saved.
+#include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/clock.h"
-#include "apps/cli/backup/backup_archive.h"
+#include "apps/cli/backup/archive_backup.h"
 #include "apps/cli/backup/backup_command.h"
-#include "apps/cli/backup/backup_directory.h"
-#include "apps/cli/backup/backup_gaps.h"
-#include "apps/cli/backup/cluster_backup.h"
-#include "apps/cli/backup/restore_space.h"
+#include "apps/cli/backup/backup_source.h"
+#include "apps/cli/backup/repository/point_catalog.h"
+#include "apps/cli/backup/repository/repository_backup.h"
 #include "apps/cli/commands/command_call.h"
-#include "apps/cli/commands/local_path.h"
 #include "apps/cli/output/progress_line.h"
+#include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 
 namespace troupe {
 namespace {
 
-// Turns a closed pipe into an error that can be reported.
-class IgnoredSigpipe {
- public:
-  IgnoredSigpipe() = default;
-  IgnoredSigpipe(const IgnoredSigpipe&) = delete;
-  IgnoredSigpipe& operator=(const IgnoredSigpipe&) = delete;
-  ~IgnoredSigpipe() { signal(SIGPIPE, previous_); }
+constexpr absl::Duration kDefaultKeep = absl::Hours(7 * 24);
 
- private:
-  const sighandler_t previous_ = signal(SIGPIPE, SIG_IGN);
-};
+// The errors of a backup's files.
+std::vector<absl::Status> CheckBackupFiles(CommandCall call, const BackupReader& backup) {
+  ProgressLine progress(call.print.console(), "verified");
+  std::vector<absl::Status> damage;
+  const auto check = [&](const BackupFile& file, absl::Status whole) {
+    if (!whole.ok()) damage.push_back(std::move(whole));
+    progress.Add(file.keys());
+  };
+  for (const BackupFile& bucket : backup.manifest().buckets()) {
+    if (!call.print.interrupted()) check(bucket, VerifyBucketFile(call, backup, bucket));
+  }
+  progress.Count("row of actors or keyspaces", "rows of actors and keyspaces");
+  for (const auto* files : {&backup.manifest().actors().files(), &backup.manifest().keyspaces().files()}) {
+    for (const BackupFile& file : *files) {
+      if (!call.print.interrupted()) check(file, backup.ReadSystemRows(file).status());
+    }
+  }
+  check(backup.manifest().system_rows(), backup.ReadUsers().status());
+  return damage;
+}
+
+ExitCode ReportDamage(CommandCall call, const std::vector<absl::Status>& files, JsonObject json = {}) {
+  for (const absl::Status& damage : files) FilesFailed(call, damage);
+  if (call.print.format() == Format::kJson)
+    call.print.Line(json.Bool("ok", false).Number("damaged_files", files.size()).ToString());
+  return ExitCode::kUnhealthy;
+}
+
+// Checks the files of all points up to --at.
+ExitCode VerifyPoints(CommandCall call, const std::string& source) {
+  Repository repository(DestinationOf(call, source));
+  const absl::StatusOr<PointCatalog> catalog = ReadCatalog(repository);
+  if (!catalog.ok()) return FilesFailed(call, catalog.status());
+  ProgressLine progress(call.print.console(), "verified");
+  const absl::StatusOr<PointCatalog::Damage> damage = catalog->Check(ChosenTime(call.invocation).value(), progress);
+  if (!damage.ok()) return FilesFailed(call, damage.status());
+  if (damage->files.empty()) return ExitCode::kDone;
+  JsonObject json;
+  if (damage->newest_whole.has_value()) json.Text("newest_whole_point", PointTimeText(*damage->newest_whole));
+  const ExitCode code = ReportDamage(call, damage->files, json);
+  call.print.Note(NewestWholePointText(*damage) +
+                  "\n  once you delete a damaged file, the next point no longer depends on it");
+  return code;
+}
 
 ExitCode VerifyBackup(CommandCall call) {
   const std::string& source = call.invocation.arguments[0].text;
   if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
+  if (const ExitCode code = source == "-" ? ExitCode::kDone : VerifyPoints(call, source); code != ExitCode::kDone)
+    return code;
   const absl::StatusOr<BackupReader> backup = OpenBackup(call, source);
   if (!backup.ok()) return FilesFailed(call, backup.status());
-  ProgressLine progress(call.print.console(), "verified");
-  uint64_t damaged = 0;
-  for (const BackupFile& bucket : backup->manifest().buckets()) {
-    const absl::Status whole = VerifyBucketFile(call, *backup, bucket);
-    if (call.print.interrupted()) return call.print.Interrupted();
-    if (!whole.ok()) {
-      FilesFailed(call, whole);
-      ++damaged;
+  const std::vector<absl::Status> damage = CheckBackupFiles(call, *backup);
+  if (call.print.interrupted()) return call.print.Interrupted();
+  return damage.empty() ? PrintBackupSummary(call.print, "intact:", backup->manifest()) : ReportDamage(call, damage);
+}
+
+ExitCode ListRestorePoints(CommandCall call) {
+  const std::string& source = call.invocation.arguments[0].text;
+  if (absl::Status usable = CheckDestinationName(source); !usable.ok()) return UsageError(call, usable.message());
+  Repository repository(DestinationOf(call, source));
+  const absl::StatusOr<PointCatalog> catalog = ReadCatalog(repository);
+  if (!catalog.ok()) return FilesFailed(call, catalog.status());
+  Table table({{"TIME"}, {"STORED", /*right=*/true}});
+  for (const PointCatalog::Entry& point : catalog->entries()) {
+    const std::string time = PointTimeText(point.time);
+    if (call.print.format() == Format::kJson) {
+      call.print.Line(JsonObject().Text("time", time).Number("stored_bytes", point.bytes).ToString());
+    } else if (call.print.format() == Format::kTable) {
+      table.Add({time, SizeText(point.bytes)});
+    } else {
+      call.print.Line(absl::StrCat(time, "\t", point.bytes));
     }
-    progress.Add(bucket.keys());
   }
-  progress.Count("row of actors or keyspaces", "rows of actors and keyspaces");
-  auto files = backup->manifest().actors().files();
-  files.MergeFrom(backup->manifest().keyspaces().files());
-  for (const BackupFile& file : files) {
-    if (const auto rows = backup->ReadSystemRows(file); !rows.ok()) {
-      FilesFailed(call, rows.status());
-      ++damaged;
-    }
-    progress.Add(file.keys());
-    if (call.print.interrupted()) return call.print.Interrupted();
-  }
-  const auto system_rows = backup->ReadUsers();
-  if (!system_rows.ok()) {
-    FilesFailed(call, system_rows.status());
-    ++damaged;
-  }
-  if (damaged == 0) return PrintBackupSummary(call.print, "intact:", backup->manifest());
+  table.Print(call.print);
+  return ExitCode::kDone;
+}
+
+ExitCode ForgetBackup(CommandCall call) {
+  const absl::Status forgotten = call.api.backup().ForgetBackup(call.invocation.settings.timeout);
+  if (!forgotten.ok()) return call.print.Failed(forgotten, Printer::Effect::kWrites);
   if (call.print.format() == Format::kJson) {
-    call.print.Line(JsonObject().Bool("ok", false).Number("damaged_files", damaged).ToString());
+    call.print.Line(JsonObject().Bool("ok", true).ToString());
+  } else {
+    call.print.Ok("the cluster expects no more restore points; the stored ones stay");
   }
-  return ExitCode::kUnhealthy;
+  return ExitCode::kDone;
 }
 
-// The buckets of the previous backup whose files can be kept if their hashes are unchanged. This reads the files, so it
-// comes before the snapshot. Stops early if the command is interrupted.
-BucketFiles FindReusableBuckets(CommandCall call, const BackupDirectory& directory) {
-  BucketFiles reusable;
-  for (const BackupFile& bucket : directory.previous().buckets()) {
-    if (call.print.interrupted()) break;
-    // TTLs run down, so such buckets are read again, as are those whose file is damaged or missing.
-    if (!bucket.has_ends() && directory.HasIntact(bucket)) reusable[bucket.bucket()] = bucket;
-  }
-  return reusable;
-}
-
-ExitCode WriteBackup(CommandCall call, const KvApi::ClusterStatus& cluster, BackupWriter& writer, BucketFiles reusable,
-                     Printer& summary) {
-  if (call.print.interrupted()) return call.print.Interrupted();
-  BackupGaps gaps(call, writer.replaces_backup());
-  if (const ExitCode code = gaps.Check(); code != ExitCode::kDone) return code;
-  BackupManifest manifest;
-  manifest.set_cluster_id(cluster.cluster_id);
-  manifest.set_made(absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::Now(), absl::UTCTimeZone()));
-  ClusterBackup backup(call, writer, std::move(reusable));
-  const absl::Status copied = backup.AddTo(manifest);
-  if (call.print.interrupted()) return call.print.Interrupted();
-  if (!copied.ok()) return call.print.Failed(copied, Printer::Effect::kReads, backup.failed_shard());
-  if (const ExitCode code = gaps.Check(backup.SkippedKeyspaces()); code != ExitCode::kDone) {
-    writer.Discard();
-    return code;
-  }
-  manifest.set_incomplete(!gaps.empty());
-  manifest.set_stored_bytes(StoredBytesOfCluster(call.api, call.invocation.settings.timeout).value_or(0));
-  if (absl::Status committed = writer.Commit(manifest); !committed.ok()) return FilesFailed(call, committed);
-  call.print.console().ClearProgress();
-  return PrintBackupSummary(summary, "backed up", manifest, {.point_in_time = true});
-}
-
-ExitCode BackUpToDirectory(CommandCall call, const std::string& path) {
-  if (absl::Status local = CheckLocalPath(path); !local.ok()) return UsageError(call, local.message());
-  const auto cluster = call.api.GetStatus(call.invocation.settings.timeout);
-  if (!cluster.ok()) return call.print.Failed(cluster.status(), Printer::Effect::kReads);
-  const auto directory = BackupDirectory::OpenToWrite(path, cluster->cluster_id);
-  if (!directory.ok()) return FilesFailed(call, directory.status());
-  return WriteBackup(call, *cluster, **directory, FindReusableBuckets(call, **directory), call.print);
-}
-
-ExitCode BackUpToStandardOutput(CommandCall call) {
-  Console& console = call.print.console();
-  if (console.out_is_terminal) {
-    return UsageError(call, "standard output is a terminal; pipe or redirect the archive, as in: backup - >backup.tar");
-  }
-  const auto cluster = call.api.GetStatus(call.invocation.settings.timeout);
-  if (!cluster.ok()) return call.print.Failed(cluster.status(), Printer::Effect::kReads);
-  console.out.flush();
-  const IgnoredSigpipe ignored;
-  const ArchiveStream out = StandardStream(call, STDOUT_FILENO);
-  BackupArchiveWriter writer(out);
-  Console errors{.out = console.err, .err = console.err};
-  Printer summary(errors, call.invocation.settings, "");
-  return WriteBackup(call, *cluster, writer, {}, summary);
+absl::StatusOr<absl::Duration> BackupDurationOf(const Invocation& invocation, const char* flag,
+                                                absl::Duration otherwise, int max_days) {
+  if (!invocation.Has(flag)) return otherwise;
+  const std::string text = invocation.ValuesOf(flag).back();
+  const std::optional<absl::Duration> duration = ParseDurationWithDays(text);
+  if (duration.has_value() && *duration >= absl::Seconds(1) && *duration <= max_days * absl::Hours(24))
+    return *duration;
+  return absl::InvalidArgumentError(absl::StrCat(flag, ": ", Quoted(text, kMaxShownValueBytes),
+                                                 " must be a duration from 1s to ", max_days,
+                                                 "d, such as 10s, 12h or 7d"));
 }
 
 }  // namespace
 
 static ExitCode RunBackup(CommandCall call) {
-  const std::vector<Word>& arguments = call.invocation.arguments;
-  return arguments[0].text == "-" ? BackUpToStandardOutput(call) : BackUpToDirectory(call, arguments[0].text);
-}
-
-// A directory holds one backup, and the earlier one may be the only place where deleted data still exists.
-static std::string BackupConsequence(CommandCall call) {
-  const std::string& path = call.invocation.arguments[0].text;
-  if (path == "-") return "";
-  const absl::StatusOr<BackupReader> earlier = BackupDirectory::OpenToRead(path);
-  if (!earlier.ok()) return "";
-  return absl::StrCat("This permanently replaces the backup in ", Escaped(path), ", which was made at ",
-                      Escaped(earlier->manifest().made()), ".");
+  const Invocation& invocation = call.invocation;
+  const std::string& destination = invocation.arguments[0].text;
+  if (invocation.Has("--at")) return UsageError(call, "--at chooses a point for backup verify, restore and export");
+  if (destination == "-") {
+    if (invocation.Has("--every") || invocation.Has("--keep"))
+      return UsageError(call, "--every and --keep need a repository, because an archive holds one point");
+    return BackUpToStandardOutput(call);
+  }
+  if (invocation.Has("--every") && invocation.Has("--allow-incomplete"))
+    return UsageError(call, "--every and --allow-incomplete exclude each other");
+  const absl::StatusOr<absl::Duration> every = BackupDurationOf(invocation, "--every", absl::ZeroDuration(), 365);
+  const absl::StatusOr<absl::Duration> keep = BackupDurationOf(invocation, "--keep", kDefaultKeep, 36'500);
+  for (const absl::Status& valid : {CheckDestinationName(destination), every.status(), keep.status()}) {
+    if (!valid.ok()) return UsageError(call, valid.message());
+  }
+  return RepositoryBackup(call, destination, *every, *keep).Run();
 }
 
 Command DefineBackup() {
-  return {.name = "backup",
-          .run = RunBackup,
-          .consequence = BackupConsequence,
-          .usage = "DIR [--allow-incomplete], or: backup verify DIR",
-          .arguments = {{.name = "DIR"}},
-          .flags = {{"--allow-incomplete", "", "back up during an unfinished restore or import, to a new DIR or -"}},
-          .subcommands = {{"verify", VerifyBackup, "check a backup", {{"DIR"}}, {}, /*needs_cluster=*/false}},
-          .summary = "back up the cluster's data, or verify a backup",
-          .details =
-              "A backup holds the keys with their values, versions and TTLs, and the users, durable actors and\n"
-              "etcd keyspaces, all from one point in time. It leaves out native leases and the keys that are\n"
-              "attached to them, such as locks.\n\n"
-              "DIR is a directory on this machine. If it holds an earlier backup, the new one replaces it, and\n"
-              "only changed keys and keys with TTLs are copied. An interrupted backup leaves the earlier one\n"
-              "intact. With - as DIR, backup writes a tar archive to standard output.\n\n"
-              "\"backup verify DIR\" checks the files of a backup, and needs no cluster. With - as DIR, it reads\n"
-              "an archive from standard input.\n\n"
-              "The command fails after --timeout (default 30s) without progress, but waits up to 10 minutes for\n"
-              "a stalled pipe. The exit code is 6 if the backup would be incomplete, or verify finds damage.",
-          .examples =
-              "backup /srv/backup\n"
-              "backup - >backup.tar\n"
-              "backup verify /srv/backup"};
+  return {
+      .name = "backup",
+      .run = RunBackup,
+      .usage = "REPO [--FLAG...], or: backup list|verify REPO, or: backup forget",
+      .arguments = {{.name = "REPO"}},
+      .flags = {{"--every", "10s", "add a restore point at this interval, until the command is stopped"},
+                {"--keep", "7d", "delete the points that are older (default 7d), but never the newest seven"},
+                {"--allow-incomplete", "", "back up during an unfinished restore or import, to a new REPO or -"},
+                kAtFlag},
+      .subcommands = {{"list", ListRestorePoints, "list the restore points", {{"REPO"}}, {}, /*needs_cluster=*/false},
+                      {"verify",
+                       VerifyBackup,
+                       "check the files of all restore points",
+                       {{"REPO"}},
+                       {"--at"},
+                       /*needs_cluster=*/false},
+                      {"forget", ForgetBackup, "tell the cluster that its backup has ended for good"}},
+      .summary = "add restore points to a repository, or list or verify them",
+      .details =
+          "A restore point holds the keys with their values, versions and TTLs, and the users, durable actors\n"
+          "and etcd keyspaces, all from one point in time. It leaves out native leases and the keys that are\n"
+          "attached to them, such as locks. The first point copies all data, and later ones what has changed.\n\n"
+          "REPO is a directory on this machine, or rclone:REMOTE:PATH for S3 and anything else that rclone\n"
+          "reaches. With - as REPO, backup writes one tar archive to standard output, and backup verify reads\n"
+          "one from standard input. list and verify need no cluster.\n\n"
+          "With --every, backup retries after errors, and status warns once its points stop coming. Run\n"
+          "\"backup forget\" to end that warning, and the tracking of changes in the nodes.\n\n"
+          "Without --every, the command fails after --timeout (default 30s) without progress, but waits up to\n"
+          "10 minutes for a stalled pipe. The exit code is 6 if the backup would be incomplete, or verify\n"
+          "finds damage.",
+      .examples =
+          "backup rclone:s3:acme/troupe --every=10s --keep=7d\n"
+          "backup /srv/backup\n"
+          "backup list /srv/backup\n"
+          "backup verify /srv/backup\n"
+          "backup - >backup.tar"};
 }
 
 }  // namespace troupe

@@ -1,9 +1,13 @@
 // export: keys as lines of JSON, which import reads.
 #include <cstdint>
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/backup/backup_command.h"
 #include "apps/cli/backup/backup_leased_keys.h"
+#include "apps/cli/backup/backup_source.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/keys/run_keys.h"
 #include "apps/cli/output/progress_line.h"
@@ -30,6 +34,30 @@ class Exporter {
     }
     if (code == ExitCode::kDone && prefix_.empty()) NoteKeyspaces();
     return code;
+  }
+
+  ExitCode PrintBackup(const std::string& source) {
+    if (absl::Status usable = CheckBackupSource(call_, source); !usable.ok())
+      return UsageError(call_, usable.message());
+    const auto is_wanted = [this](SystemKind kind, std::string_view key) {
+      return kind == SystemKind::kNone && key.starts_with(prefix_);
+    };
+    const absl::StatusOr<BackupReader> backup = OpenBackup(call_, source, is_wanted);
+    if (!backup.ok()) return FilesFailed(call_, backup.status());
+    const auto print = [&](BackupReader::Keys keys) {
+      for (BackupApi::Key& key : keys) {
+        if (!is_wanted(SystemKind::kNone, key.key)) continue;
+        Print({.key = std::move(key.key), .value = std::move(key.value), .ttl = absl::Milliseconds(key.ttl_ms)});
+      }
+      return call_.print.interrupted() ? absl::CancelledError("interrupted") : absl::OkStatus();
+    };
+    // An import at the other end of the pipe should get no key from a damaged backup.
+    absl::Status read;
+    for (const BackupFile& bucket : backup->manifest().buckets()) read.Update(VerifyBucketFile(call_, *backup, bucket));
+    for (const BackupFile& bucket : backup->manifest().buckets()) {
+      if (read.ok()) read = backup->ReadKeys(bucket, print);
+    }
+    return read.ok() ? ExitCode::kDone : FilesFailed(call_, read);
   }
 
  private:
@@ -91,6 +119,12 @@ class Exporter {
 }  // namespace
 
 static ExitCode RunExport(CommandCall call) {
+  if (call.invocation.Has("--backup")) {
+    if (call.invocation.Has("--after")) return UsageError(call, "--after and --backup exclude each other");
+    return Exporter(call).PrintBackup(call.invocation.ValuesOf("--backup").back());
+  }
+  if (call.invocation.Has("--at"))
+    return UsageError(call, "--at needs --backup, because the cluster has only its present keys");
   if (WantsSnapshot(call.invocation) && call.invocation.Has("--after")) {
     return UsageError(call, "--after needs --no-snapshot, because a snapshot cannot resume");
   }
@@ -102,7 +136,11 @@ Command DefineExport() {
           .run = RunExport,
           .check = CheckSnapshotFlags,
           .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
-          .flags = {kSnapshotFlag, kNoSnapshotFlag, {"--after", "TOKEN", "resume a failed export with --no-snapshot"}},
+          .flags = {kSnapshotFlag,
+                    kNoSnapshotFlag,
+                    {"--after", "TOKEN", "resume a failed export with --no-snapshot"},
+                    {"--backup", "REPO", "read the keys from a backup, without a cluster"},
+                    kAtFlag},
           .summary = "print keys and values as JSON Lines for import",
           .details =
               "Each line is a JSON object with key, value and, if the key has a TTL, ttl_ms. Bytes that are not\n"
@@ -111,7 +149,9 @@ Command DefineExport() {
               "backup for those.\n\n"
               "An export shows one point in time, and cannot be resumed. With --no-snapshot it can, but may\n"
               "include some concurrent writes and miss others.",
-          .examples = "export >keys.jsonl\nexport user: >users.jsonl"};
+          .examples =
+              "export >keys.jsonl\nexport user: >users.jsonl\n"
+              "export config/ --backup=/srv/backup --at=2027-03-01T14:05:00Z >config.jsonl"};
 }
 
 }  // namespace troupe

@@ -8,6 +8,7 @@
 #include "absl/time/clock.h"
 #include "apps/cli/backup/backup_actor_restore.h"
 #include "apps/cli/backup/backup_command.h"
+#include "apps/cli/backup/backup_source.h"
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/backup/key_restore.h"
 #include "apps/cli/backup/keyspace_restore.h"
@@ -178,7 +179,11 @@ ExitCode RestoreOnlyKeyspaces(CommandCall call, const std::string& source) {
     return UsageError(call, "--keyspace and --skip-keyspaces exclude each other");
   const auto status = call.api.GetStatus(call.invocation.settings.timeout);
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
-  const absl::StatusOr<BackupReader> backup = OpenBackup(call, source);
+  // The users tell whether the keyspaces needed a login.
+  const auto is_needed = [](SystemKind kind, std::string_view) {
+    return kind == SystemKind::kEtcd || kind == SystemKind::kAuth;
+  };
+  const absl::StatusOr<BackupReader> backup = OpenBackup(call, source, is_needed);
   if (!backup.ok()) return FilesFailed(call, backup.status());
   ProgressLine progress(call.print.console(), "restored");
   Patience patience(call, progress);
@@ -208,7 +213,7 @@ ExitCode RestoreOnlyKeyspaces(CommandCall call, const std::string& source) {
 
 static absl::Status CheckRestore(Invocation& invocation) {
   if (invocation.Has("--abandon") == invocation.arguments.empty()) return absl::OkStatus();
-  return absl::InvalidArgumentError(invocation.arguments.empty() ? "restore needs DIR" : "--abandon takes no DIR");
+  return absl::InvalidArgumentError(invocation.arguments.empty() ? "restore needs REPO" : "--abandon takes no REPO");
 }
 
 static ExitCode RunAbandon(CommandCall call) {
@@ -232,8 +237,8 @@ static ExitCode RunRestore(CommandCall call) {
   if (call.invocation.Has("--replace") && call.invocation.Has("--skip-keyspaces"))
     return UsageError(call, "--replace and --skip-keyspaces exclude each other");
   if (call.invocation.Has("--keyspace")) return RestoreOnlyKeyspaces(call, source);
-  // An archive may take hours to arrive, so this is also checked first.
-  if (source == "-") {
+  // A backup from elsewhere may take hours to arrive, so this is also checked first.
+  if (source == "-" || source.starts_with(kRclonePrefix)) {
     if (const auto keys = CheckForKeys(call); !keys.ok())
       return RestoreFailed(call, keys.status(), Printer::Effect::kReads);
   }
@@ -275,9 +280,10 @@ Command DefineRestore() {
       .run = RunRestore,
       .check = CheckRestore,
       .consequence = RestoreConsequence,
-      .usage = "DIR [--FLAG...], or: restore --abandon",
-      .arguments = {{.name = "DIR", .optional = true}},
-      .flags = {{"--again", "", "resume an unfinished restore of this backup"},
+      .usage = "REPO [--FLAG...], or: restore --abandon",
+      .arguments = {{.name = "REPO", .optional = true}},
+      .flags = {kAtFlag,
+                {"--again", "", "resume an unfinished restore of this backup"},
                 {"--mix", "", "add to a cluster in use: write only the missing keys, even deleted ones"},
                 {"--abandon", "", "give up an unfinished restore, and let the cluster serve what it has"},
                 {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
@@ -291,8 +297,9 @@ Command DefineRestore() {
                  Argument::Kind::kNumber}},
       .summary = "restore a backup into an empty cluster",
       .details =
-          "DIR is a directory that backup has written. With - as DIR, restore reads a backup's tar\n"
-          "archive from standard input, and needs room for it in TMPDIR.\n\n"
+          "REPO is a directory or an rclone:REMOTE:PATH that backup has written. Its newest restore point is\n"
+          "restored, unless --at chooses another. With - as REPO, restore reads a backup's tar archive from\n"
+          "standard input. Either way, it needs room for the uncompressed data in TMPDIR.\n\n"
           "The whole backup is verified before anything is written. The cluster must have no keys, but may\n"
           "have a different number of nodes and shards than the one that was backed up.\n\n"
           "The restore first reserves disk space on the nodes. If a node lacks the space, the command waits\n"
@@ -313,6 +320,7 @@ Command DefineRestore() {
           "actors, actor_bytes, queued_messages, keyspaces, keyspace_bytes and kept_keyspaces.",
       .examples =
           "restore /srv/backup\n"
+          "restore rclone:s3:acme/troupe --at=2027-03-01T14:05:00Z\n"
           "restore /srv/backup --again\n"
           "restore /srv/backup --keyspace=blue --replace\n"
           "restore - <backup.tar"};

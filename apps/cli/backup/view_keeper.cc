@@ -18,15 +18,17 @@ constexpr absl::Duration kRenewalTimeout = absl::Seconds(2);
 }  // namespace
 
 ViewKeeper::ViewKeeper(BackupApi& api, const std::vector<BackupApi::HeldShard>& views)
-    : api_(api), moments_(views.size()) {
+    : api_(api), continuous_(views.front().continuous), moments_(views.size()) {
   for (size_t shard = 0; shard < views.size(); ++shard) moments_[shard] = views[shard].moment;
   thread_ = StartPeriodicThread(kViewRenewal, [this](const std::stop_token& stop) { Renew(stop); });
 }
 
 void ViewKeeper::Renew(const std::stop_token& stop) {
   CallInParallel(moments_.size(), [&](size_t shard) {
-    const BackupApi::SystemQuery query{
-        .shard = static_cast<uint32_t>(shard), .moment = moments_[shard], .renew_only = true};
+    const BackupApi::SystemQuery query{.shard = static_cast<uint32_t>(shard),
+                                       .moment = moments_[shard],
+                                       .renew_only = true,
+                                       .continuous = continuous_};
     if (query.moment != 0 && !stop.stop_requested()) api_.ReadSystemRows(query, kRenewalTimeout).IgnoreError();
     return absl::OkStatus();
   }).IgnoreError();

@@ -25,6 +25,7 @@ class ViewKeeper {
   void Renew(const std::stop_token& stop);
 
   BackupApi& api_;
+  const bool continuous_;
   std::vector<std::atomic<uint64_t>> moments_;
   std::jthread thread_;
 };

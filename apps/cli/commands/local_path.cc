@@ -22,15 +22,14 @@ bool BeginsWithRemoteName(std::string_view first) {
 
 }  // namespace
 
-absl::Status CheckLocalPath(std::string_view path) {
+absl::Status CheckLocalPath(std::string_view path, const char* url_remedy) {
   const std::string_view first = path.substr(0, path.find('/'));
   if (first.ends_with(':') || BeginsWithRemoteName(first)) {
     // The rest of a URL may hold a password.
     const std::string_view scheme = first.substr(0, first.find(':') + 1);
-    return absl::InvalidArgumentError(
-        absl::StrCat("a path that starts with ", Quoted(scheme, 64),
-                     " looks like a URL, and only local paths are supported; give a local path, and copy the files "
-                     "with another tool (or put ./ before a path that really has this name)"));
+    return absl::InvalidArgumentError(absl::StrCat("a path that starts with ", Quoted(scheme, 64),
+                                                   " looks like a URL; ", url_remedy,
+                                                   " (or put ./ before a path that really has this name)"));
   }
   if (first == "~") return absl::InvalidArgumentError("only a shell expands ~; write the full path");
   if (path == "-") {

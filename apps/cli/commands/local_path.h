@@ -9,7 +9,9 @@
 namespace troupe {
 
 // INVALID_ARGUMENT for a URL, HOST:/PATH, a ~ that no shell has expanded, and -. A leading ./ makes any of them a path.
-absl::Status CheckLocalPath(std::string_view path);
+absl::Status CheckLocalPath(
+    std::string_view path,
+    const char* url_remedy = "only local paths are supported; give a local path, and copy the files with another tool");
 
 }  // namespace troupe
 

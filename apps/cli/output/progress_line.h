@@ -34,6 +34,7 @@ class ProgressLine {
     const MutexLock lock(mutex_);
     Show(absl::StrCat("; waiting: ", Harmless(why.substr(0, 100))));
   }
+  bool interrupted() const { return console_.interrupted; }
   uint64_t keys() const {
     const MutexLock lock(mutex_);
     return keys_;

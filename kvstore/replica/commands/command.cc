@@ -14,6 +14,7 @@
 #include "kvstore/replica/commands/seal_command.h"
 #include "kvstore/replica/commands/skip_revisions_command.h"
 #include "kvstore/replica/commands/target_command.h"
+#include "kvstore/replica/commands/track_changes_command.h"
 #include "kvstore/replica/commands/trim_history_command.h"
 #include "kvstore/replica/commands/txn_rows.h"
 #include "kvstore/replica/commands/withdraw_split_command.h"
@@ -38,7 +39,7 @@ constexpr CommandType kCommandTypes[] = {
     kTypeOf<replica::TargetCommand>,           kTypeOf<replica::SkipRevisionsCommand>,
     kTypeOf<replica::RenewHistoryCommand>,     kTypeOf<replica::SealCommand>,
     kTypeOf<replica::WithdrawSplitCommand>,    kTypeOf<replica::TrimHistoryCommand>,
-    kTypeOf<replica::CleanInheritanceCommand>,
+    kTypeOf<replica::CleanInheritanceCommand>, kTypeOf<replica::TrackChangesCommand>,
 };
 
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
@@ -264,6 +265,20 @@ KeyChange DecodeChange(internal::v1::ShardChange& from) {
           .txn_continues = from.txn_continues()};
 }
 
+void EncodeTrackingStep(const TrackChanges& track, internal::v1::ShardTrackChanges& out) {
+  out.set_step(static_cast<uint32_t>(track.step));
+  out.set_repository(track.repository);
+  out.set_interval_ms(track.interval_ms);
+  out.set_point_age_ms(track.point_age_ms);
+  out.set_stored_offset(track.stored_offset);
+}
+
+std::optional<TrackChanges> DecodeTrackingStep(const internal::v1::ShardTrackChanges& from) {
+  if (from.step() == 0 || from.step() > static_cast<uint32_t>(TrackChanges::Step::kGiveWay)) return std::nullopt;
+  return TrackChanges{static_cast<TrackChanges::Step>(from.step()), from.repository(), from.interval_ms(),
+                      from.point_age_ms(), from.stored_offset()};
+}
+
 std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests, uint32_t cluster_version) {
   internal::v1::ShardCommand command;
   char format = cluster_version >= kSplitVersion ? replica::kSplitFormat : replica::kBaseFormat;
@@ -329,6 +344,10 @@ std::string EncodeTrimHistory(uint64_t clock, uint64_t position) {
 }
 
 std::string EncodeCleanInheritance(uint64_t clock) { return EncodeOperation<replica::CleanInheritanceCommand>(clock); }
+
+std::string EncodeTrackChanges(uint64_t clock, const TrackChanges& track) {
+  return EncodeOperation<replica::TrackChangesCommand>(clock, track);
+}
 
 uint64_t StampOf(std::string_view bytes) {
   return bytes.size() < kHeader ? 0 : ReadBigEndian(bytes.substr(1, kHeader - 1));

@@ -4,12 +4,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "kvstore/replica/commands/changes.h"
+#include "kvstore/replica/commands/content_requests.h"
 #include "kvstore/replica/commands/operation.h"
 #include "kvstore/replica/commands/requests.h"
 
@@ -17,6 +19,7 @@ namespace troupe {
 
 namespace internal::v1 {
 class ShardChange;
+class ShardTrackChanges;
 class ShardTxnPart;
 class ShardWriteKeys;
 class ShardWriteOutcome;
@@ -42,6 +45,7 @@ std::string EncodeSeal(uint64_t clock, ShardId shard, uint32_t attempt = 0);
 std::string EncodeWithdrawSplit(uint64_t clock, uint32_t attempt);
 std::string EncodeTrimHistory(uint64_t clock, uint64_t position);
 std::string EncodeCleanInheritance(uint64_t clock);
+std::string EncodeTrackChanges(uint64_t clock, const TrackChanges& track);
 // kInvalidArgument if an entry with this request could not be replicated.
 absl::Status CheckEntrySize(const WriteKeys& request);
 // The bytes of the keys, values and conditions.
@@ -60,6 +64,9 @@ void EncodeOutcome(const WriteOutcome& outcome, internal::v1::ShardWriteOutcome&
 WriteOutcome DecodeOutcome(internal::v1::ShardWriteOutcome& outcome);
 void EncodeChange(const KeyChange& change, internal::v1::ShardChange& out);
 KeyChange DecodeChange(internal::v1::ShardChange& change);
+void EncodeTrackingStep(const TrackChanges& track, internal::v1::ShardTrackChanges& out);
+// None if the step is unknown.
+std::optional<TrackChanges> DecodeTrackingStep(const internal::v1::ShardTrackChanges& track);
 
 }  // namespace troupe
 

@@ -31,9 +31,29 @@ struct GetContent {
 // The replica's content differs from that of most others, so it is to be replaced.
 struct Distrust {};
 
+// A step of a backup, or of the leader on behalf of the disks (change_notes.h). It is safe to repeat. The answer comes
+// when the step is applied, and is the index of its entry, or 0 if it needed none.
+// Errors: kAlreadyExists, the shard follows a continuous backup to another repository.
+struct TrackChanges {
+  using Result = uint64_t;
+  // The numbers are stored.
+  enum class Step : uint8_t {
+    kStart = 1,  // before a snapshot: changes are noted from now on
+    kStored,     // after it: a restore point has the changes up to `stored_offset`
+    kForget,     // there is no backup any more
+    kGiveWay,    // drops the notes that a point has stored, or if there are none, stops noting changes
+  };
+
+  Step step = Step::kStart;
+  uint64_t repository = 0;
+  uint64_t interval_ms = 0;  // 0 unless the backup is continuous
+  uint64_t point_age_ms = 0;
+  uint64_t stored_offset = 0;
+};
+
 // A part of a shard's keys or system rows, as it was at one moment.
 struct BucketPart {
-  std::vector<KeyRecord> records;  // also those that have expired
+  std::vector<KeyRecord> records;  // also those that have expired; a deleted row has version 0
   bool more = false;
   uint64_t clock = 0;                 // the shard's
   std::string next = {};              // the cursor of a pass
@@ -46,7 +66,12 @@ struct ShardPass {
   // If there are any, the keys are added to these hashes of the requested bucket and those after it, and not returned.
   std::vector<uint64_t> hashes = {};
 };
-// Reads either system rows or a step of a pass.
+// A step of one pass over the rows that have changed after a position.
+struct ChangePass {
+  ChangePosition after;
+  std::string cursor = {};
+};
+// Reads system rows, or a step of either pass.
 struct ReadBucketPart {
   using Result = BucketPart;
   uint64_t view = 0;  // held by a scan (ScanShard)
@@ -55,6 +80,7 @@ struct ReadBucketPart {
   // Reads the system rows of the bucket's whole shard, beginning after this kind and the key `after`.
   std::optional<SystemKind> system_rows_after = std::nullopt;
   std::optional<ShardPass> pass = std::nullopt;
+  std::optional<ChangePass> changes = std::nullopt;
 };
 
 }  // namespace troupe

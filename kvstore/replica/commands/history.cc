@@ -113,7 +113,7 @@ void ShardHistory::Record(size_t first, bool atomic, StateChange& change, std::v
 
 void ShardHistory::DropThrough(uint64_t position, StateChange& change) const {
   if (std::exchange(change.applied->history.trimmed, position) == position) return;
-  change.drop_system_rows_before = RowKey(KeyOf(position + 1), SystemKind::kHistory);
+  change.drop_system_rows_before[SystemKind::kHistory] = KeyOf(position + 1);
 }
 
 // Whole generations are dropped, because each deleted range slows reads a little, and because that needs no read.

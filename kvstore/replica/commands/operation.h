@@ -15,7 +15,7 @@
 //   9  the seal of a shard that splits; any such entry sets AppliedPoint::scaled_limits, so writes get it when they may
 //  10  the withdrawal of a split and the attempt that a seal belongs to, an early trim of the history, the cleanup of
 //      what a child has inherited, and the verdict kGuardOutdated
-//  11  the fingerprints of writes
+//  11  the fingerprints of writes, and the steps of tracking changes
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 
@@ -38,6 +38,7 @@ inline constexpr char kSplitFormat = 9;         // cluster version 14
 inline constexpr char kDiskSpaceFormat = 10;    // cluster version 15
 inline constexpr char kFingerprintFormat = 11;  // cluster version 16
 
+class ChangeNotes;
 class LockTable;
 class ShardHistory;
 
@@ -57,6 +58,8 @@ class LogOperation {
   virtual void Apply(KeyRecords& records, StateChange& change) const = 0;
   // Called after Apply, for an operation that changes the history itself. Must be deterministic too.
   virtual void ApplyToHistory(const ShardHistory& /*history*/, StateChange& /*change*/) const {}
+  // The same for the change notes.
+  virtual void ApplyToNotes(const ChangeNotes& /*notes*/, StateChange& /*change*/) const {}
   // Whether every replica computes checksums of its state right after this entry.
   virtual bool TakesChecksums() const { return false; }
   virtual bool EnablesHistory() const { return false; }

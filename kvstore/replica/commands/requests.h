@@ -311,6 +311,8 @@ constexpr uint64_t LeaderView(ShardId shard, uint64_t term, uint64_t sequence) {
 constexpr uint64_t PinnedView(ShardId shard, uint32_t node, uint64_t token) {
   return uint64_t{1} << 63 | uint64_t{node} << 39 | token >> (25 + kViewShardBits) << kViewShardBits | shard;
 }
+// A token that names the same view, which is enough to drop that.
+constexpr uint64_t TokenOfPinnedView(uint64_t view) { return view >> kViewShardBits << (25 + kViewShardBits); }
 constexpr bool IsPinned(uint64_t view) { return view >> 63 != 0; }
 constexpr uint32_t HolderOf(uint64_t pinned_view) { return pinned_view >> 39 & 0xFF'FFFF; }
 
@@ -338,6 +340,14 @@ struct CopyState {
   uint64_t entries_behind = 0;
   troupe::split::CopyStatus split = {};
 };
+// What a shard knows of the cluster's backup.
+struct BackupProgress {
+  uint64_t age_ms = 0;       // of the newest restore point, or without one of the backup itself
+  uint64_t interval_ms = 0;  // 0 unless the backup is continuous
+  bool has_point = false;
+
+  bool late() const { return interval_ms != 0 && age_ms > 60'000 + 3 * interval_ms; }
+};
 // Only the replica that leads the shard answers.
 struct ShardState {
   ShardId shard = 0;
@@ -355,6 +365,7 @@ struct ShardState {
   ShardId oldest_intent_home = 0;
   uint64_t split_copied_bytes = 0;  // by the leader, while the shard prepares its split
   uint32_t split_attempt = 0;       // as in AppliedPoint
+  std::optional<BackupProgress> backup = std::nullopt;
 };
 struct GetShardState {
   using Result = ShardState;

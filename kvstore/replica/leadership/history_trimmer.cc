@@ -9,6 +9,9 @@
 namespace troupe::replica {
 namespace {
 
+// Notes beyond both this size and a quarter of their shard save a backup little, and their backup has probably ended.
+constexpr uint64_t kLargeNoteBytes = 64 << 20;
+
 uint64_t HistoryOfOtherShards(const NodeSpace& space, ShardId shard) {
   uint64_t bytes = 0;
   for (const auto& [other, size] : space.replicas) bytes += other == shard ? 0 : size.history_bytes;
@@ -17,12 +20,35 @@ uint64_t HistoryOfOtherShards(const NodeSpace& space, ShardId shard) {
 
 }  // namespace
 
-bool HistoryTrimmer::Tick(raft::Raft& raft, const HistoryExtent& history, Instant now) {
-  if (!history.enabled || now < next_check_) return false;
+bool HistoryTrimmer::Tick(raft::Raft& raft, const AppliedPoint& applied, Instant now) {
+  const HistoryExtent& history = applied.history;
+  if ((!history.enabled && !applied.tracking.enabled) || now < next_check_) return false;
   next_check_ = now + kInterval;
-  const uint64_t through = std::exchange(position_, history.last);
-  if (through <= history.trimmed || !IsWanted(raft, now)) return false;
-  return raft.Propose(EncodeTrimHistory(host_.shard_clock->Now(now), through)).refusal == raft::Refusal::kNone;
+  const uint64_t clock = host_.shard_clock->Now(now);
+  bool proposed = false;
+  const auto propose = [&](std::string command) {
+    proposed |= raft.Propose(std::move(command)).refusal == raft::Refusal::kNone;
+  };
+  if (history.enabled) {
+    const uint64_t through = std::exchange(position_, history.last);
+    if (through > history.trimmed && IsWanted(raft, now)) propose(EncodeTrimHistory(clock, through));
+  }
+  if (NotesMustGiveWay(raft, applied.tracking, now)) propose(EncodeTrackChanges(clock, {TrackChanges::Step::kGiveWay}));
+  return proposed;
+}
+
+bool HistoryTrimmer::NotesMustGiveWay(const raft::Raft& raft, const ChangeTracking& tracking, Instant now) const {
+  const uint64_t bytes = tracking.note_bytes();
+  if (bytes == 0) return false;
+  const StateSize size = OwnSize();
+  if (bytes > std::max(kLargeNoteBytes, size.bytes / 4)) return true;
+  // Where the history of watches takes most of the space, its trims help more, and cost no full copy.
+  return bytes >= size.history_bytes / 2 && IsWanted(raft, now);
+}
+
+StateSize HistoryTrimmer::OwnSize() const {
+  const std::shared_ptr<const NodeSpace> own = host_.beats == nullptr ? nullptr : host_.beats->own_space();
+  return own == nullptr ? StateSize() : own->SizeOf(shard_);
 }
 
 bool HistoryTrimmer::IsWanted(const raft::Raft& raft, Instant now) const {

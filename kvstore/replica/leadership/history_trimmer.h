@@ -4,6 +4,9 @@
 //
 // The changes of the last second stay, so that watchers who keep up notice nothing. Others get kOutOfRange, as they do
 // beyond the usual retention.
+//
+// The change notes of backups give way likewise, and also when no backup has fetched them and they have grown large.
+// If that drops notes which no restore point has, the next backup copies the shard in full.
 #ifndef TROUPE_KVSTORE_REPLICA_LEADERSHIP_HISTORY_TRIMMER_H_
 #define TROUPE_KVSTORE_REPLICA_LEADERSHIP_HISTORY_TRIMMER_H_
 
@@ -24,9 +27,11 @@ class HistoryTrimmer {
       : shard_(shard), host_(host), peers_(peers) {}
 
   // For the leader. Returns whether it has proposed a trim.
-  bool Tick(raft::Raft& raft, const HistoryExtent& history, Instant now);
+  bool Tick(raft::Raft& raft, const AppliedPoint& applied, Instant now);
 
  private:
+  bool NotesMustGiveWay(const raft::Raft& raft, const ChangeTracking& tracking, Instant now) const;
+  StateSize OwnSize() const;
   bool IsWanted(const raft::Raft& raft, Instant now) const;
 
   const ShardId shard_;

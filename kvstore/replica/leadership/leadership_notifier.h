@@ -48,9 +48,9 @@ class LeadershipNotifier {
   void OnApplied(const std::vector<KeyWrite>& writes) const {
     if (listener_ == nullptr || led_ == raft::Term()) return;
     for (const KeyWrite& write : writes) {
-      if (write.kind != SystemKind::kNone && write.kind != SystemKind::kHistory && write.kind != SystemKind::kTxn) {
-        listener_->OnSystemRowWritten(shard_, write);
-      }
+      const bool is_replicas_own =
+          write.kind == SystemKind::kHistory || write.kind == SystemKind::kChangeNote || write.kind == SystemKind::kTxn;
+      if (write.kind != SystemKind::kNone && !is_replicas_own) listener_->OnSystemRowWritten(shard_, write);
     }
   }
 

@@ -251,12 +251,17 @@ absl::StatusOr<ScanResult> StateReader::FinishPin(uint64_t id, Page page, Instan
   // Plain scans cannot use up the second half.
   if (views_.size() >= 2 * kMaxViews * host_.scale.requests) return BusyError(shard_);
   // The first view stays. That of a repeated Hold may have been taken after the first was answered and writes resumed.
-  views_.insert({id, {std::move(page.view), now, host_.shard_clock->Now(now)}});
+  const HeldView& held = views_.insert({id, {std::move(page.view), now, host_.shard_clock->Now(now)}}).first->second;
   page.result.view = id;
+  page.result.clock = ClockOfView(id, now);
+  if (const ChangeTracking& tracking = held.view->applied().tracking; tracking.enabled)
+    page.result.changes = tracking.last;
   return std::move(page.result);
 }
 
-absl::StatusOr<BucketPart> StateReader::RunBucketRead(StateView& view, const ReadBucketPart& read) {
+absl::StatusOr<BucketPart> StateReader::RunBucketRead(StateView& view, const ChangeNotes& notes,
+                                                      const ReadBucketPart& read) {
+  if (read.changes.has_value()) return notes.Read(view, *read.changes);
   if (read.pass.has_value()) return RunShardPass(view, read.bucket, *read.pass);
   if (read.system_rows_after.has_value()) return ReadSystemRowsPart(view, *read.system_rows_after, read.after);
   return absl::InvalidArgumentError("a read of a view needs a pass or a kind of system rows");

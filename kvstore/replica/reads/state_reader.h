@@ -112,7 +112,9 @@ class StateReader {
     LoadCallers callers{CallerOf(reply)};
     Load(
         kMaxPageBytes + kMaxValueBytes, /*bulk=*/true, std::move(callers), context,
-        [view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
+        [view = held->second.view, notes = state_.notes(), read = std::move(read)] {
+          return RunBucketRead(*view, notes, read);
+        },
         [clock, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
           if (!part.ok()) return reply(on_error(part.status()));
           part->clock = clock;
@@ -317,7 +319,8 @@ class StateReader {
   // TTLs run down even while nothing is applied, but not in a pinned view: its keys may have been renewed since.
   uint64_t ClockOfView(uint64_t id, Instant now) const;
   absl::StatusOr<ScanResult> FinishPin(uint64_t id, Page page, Instant now);
-  static absl::StatusOr<BucketPart> RunBucketRead(StateView& view, const ReadBucketPart& read);
+  static absl::StatusOr<BucketPart> RunBucketRead(StateView& view, const ChangeNotes& notes,
+                                                  const ReadBucketPart& read);
 
   const ShardId shard_;
   const SlotRange slots_;

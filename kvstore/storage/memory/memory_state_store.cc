@@ -33,6 +33,11 @@ class MemoryStateView final : public StateView {
 
   const AppliedPoint& applied() const override { return applied_; }
   const RowLayout& layout() const override { return state_.layout; }
+  absl::StatusOr<std::optional<Record>> Find(const RowKey& row) override {
+    const std::map<std::string, Record>& records = RecordsOf(state_, row.kind);
+    const auto found = records.find(row.key);
+    return found == records.end() ? std::nullopt : std::optional(found->second);
+  }
   absl::StatusOr<ScanResult> Scan(SlotRange slots, const ScanRequest& request) override {
     const std::map<std::string, Record>& records = RecordsOf(state_, request.kind);
     ScanResult result{.revision = applied_.revision, .clock = applied_.clock};
@@ -125,9 +130,9 @@ void MemoryStates::Apply(const Operation& operation) {
       records.erase(write.key);
     }
   }
-  if (const std::optional<RowKey>& end = operation.change.drop_system_rows_before; end.has_value()) {
-    auto& rows = state.system_rows[end->kind];
-    rows.erase(rows.begin(), rows.lower_bound(end->key));
+  for (const auto& [kind, end] : operation.change.drop_system_rows_before) {
+    auto& rows = state.system_rows[kind];
+    rows.erase(rows.begin(), rows.lower_bound(end));
   }
   // Equal states must compare equal, whatever rows they once had.
   std::erase_if(state.system_rows, [](const auto& kind) { return kind.second.empty(); });
@@ -213,7 +218,9 @@ StateSize MemoryState::Size() const {
     for (const auto& [key, record] : rows) bytes += key.size() + record.value.size();
     return bytes;
   };
-  StateSize size{.bytes = bytes_of(records), .history_bytes = bytes_of(RecordsOf(*this, SystemKind::kHistory))};
+  StateSize size{.bytes = bytes_of(records),
+                 .history_bytes = bytes_of(RecordsOf(*this, SystemKind::kHistory)) +
+                                  bytes_of(RecordsOf(*this, SystemKind::kChangeNote))};
   for (const auto& [kind, rows] : system_rows) size.bytes += bytes_of(rows);
   return size;
 }

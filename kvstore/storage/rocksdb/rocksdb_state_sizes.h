@@ -21,7 +21,10 @@ class StateSizes {
   struct Parts {
     uint64_t keys = 0;  // users' keys and values
     uint64_t history = 0;
+    uint64_t notes = 0;  // change notes
     uint64_t other = 0;
+
+    uint64_t& Of(SystemKind kind);
   };
 
   explicit StateSizes(rocksdb::DB& db) : db_(db) {}
@@ -35,13 +38,14 @@ class StateSizes {
  private:
   struct Known {
     Parts unflushed;
-    // The history begins here. The rows before it may still be in tables, but a transfer or a split would skip them.
-    std::string history_begin;
+    // The rows of these kinds begin here. Those before may still be in tables, but a transfer or a split would skip
+    // them.
+    std::map<SystemKind, std::string> begins;
     Parts in_tables;
     uint64_t tables_version = 0;  // when `in_tables` was measured; 0 if it has to be measured again
   };
 
-  Parts MeasureTables(StateId state, const std::string& history_begin) const;
+  Parts MeasureTables(StateId state, std::map<SystemKind, std::string> begins) const;
   void DiscountFlushedBytes();
 
   rocksdb::DB& db_;

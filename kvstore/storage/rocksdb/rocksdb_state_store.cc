@@ -273,9 +273,9 @@ absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) 
   if (!written.ok()) return ToStatus(written, "write to", directory_);
   OnWritten(state, change);
   sizes_.Record(state, change);
-  if (const std::optional<RowKey>& end = change.drop_system_rows_before; end.has_value() && change.frees_space) {
-    dropped_.Add(
-        {SystemKey(state, end->kind, ""), SystemKey(state, end->kind, end->key), db_->GetLatestSequenceNumber()});
+  if (!change.frees_space) return absl::OkStatus();
+  for (const auto& [kind, end] : change.drop_system_rows_before) {
+    dropped_.Add({SystemKey(state, kind, ""), SystemKey(state, kind, end), db_->GetLatestSequenceNumber()});
   }
   return absl::OkStatus();
 }
@@ -479,7 +479,8 @@ std::map<StateId, StateSize> RocksDbStateStore::Sizes(const std::vector<StateId>
   for (const auto& [state, parts] : sizes_.Measure(states)) {
     // A few keys that are overwritten often take far less in a new replica than in these tables.
     const uint64_t keys = std::min(parts.keys, key_counter_.ExactBytes(state).value_or(parts.keys));
-    sizes[state] = {.bytes = keys + parts.history + parts.other, .history_bytes = parts.history};
+    sizes[state] = {.bytes = keys + parts.history + parts.notes + parts.other,
+                    .history_bytes = parts.history + parts.notes};
   }
   return sizes;
 }

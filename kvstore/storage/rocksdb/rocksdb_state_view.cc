@@ -85,6 +85,19 @@ absl::StatusOr<StateView::Piece> RocksDbStateView::Read(const std::string& from,
   return piece;
 }
 
+absl::StatusOr<std::optional<Record>> RocksDbStateView::Find(const RowKey& row) {
+  rocksdb::DB& db = snapshot_->db();
+  const std::string key =
+      row.kind == SystemKind::kNone ? DataKey(state_, layout_, row.key) : SystemKey(state_, row.kind, row.key);
+  rocksdb::PinnableSlice stored;
+  const rocksdb::Status found = db.Get(snapshot_->options(), db.DefaultColumnFamily(), key, &stored);
+  if (found.IsNotFound()) return std::nullopt;
+  if (!found.ok()) return ToStatus(found, "read", db.GetName());
+  absl::StatusOr<Record> record = DecodeRecord(View(stored), /*with_value=*/true);
+  if (!record.ok()) return record.status();
+  return std::optional(*std::move(record));
+}
+
 absl::Status RocksDbStateView::VisitSystemRows(SystemKind kind, const std::string& from, const std::string& to,
                                                SystemRowVisitor visit) {
   const std::shared_ptr<CheckedScan> rows = snapshot_->Seek(SystemKey(state_, kind, from), SystemKey(state_, kind, to));

@@ -49,6 +49,7 @@ class RocksDbStateView final : public StateView {
 
   const AppliedPoint& applied() const override { return applied_; }
   const RowLayout& layout() const override { return layout_; }
+  absl::StatusOr<std::optional<Record>> Find(const RowKey& row) override;
   absl::StatusOr<ScanResult> Scan(SlotRange slots, const ScanRequest& request) override;
   absl::Status VisitSystemRows(SystemKind kind, const std::string& from, const std::string& to,
                                SystemRowVisitor visit) override;

@@ -88,8 +88,8 @@ void WriteSystemRows(StateId state, const RowLayout& /*layout*/, const StateChan
   for (const KeyWrite* write : LastWritesOf(change, is_system_row)) {
     WriteRecordRow(SystemKey(state, write->kind, write->key), *write, writer);
   }
-  if (const std::optional<RowKey>& end = change.drop_system_rows_before; end.has_value()) {
-    writer.DeleteRange(SystemKey(state, end->kind, ""), SystemKey(state, end->kind, end->key));
+  for (const auto& [kind, end] : change.drop_system_rows_before) {
+    writer.DeleteRange(SystemKey(state, kind, ""), SystemKey(state, kind, end));
   }
 }
 

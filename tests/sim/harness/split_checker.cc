@@ -19,11 +19,24 @@ bool IsWithin(SlotRange slots, const std::string& key) {
 // The key under which the child with these slots has a system row of its parent, if it does.
 std::optional<std::string> InheritedKey(SystemKind kind, std::string key, SlotRange slots) {
   if (kind == SystemKind::kTxn && key.starts_with("i/")) return std::nullopt;
-  if (kind == SystemKind::kHistory || (kind == SystemKind::kLease && key.starts_with("p/"))) {
+  if (kind == SystemKind::kHistory || kind == SystemKind::kChangeNote ||
+      (kind == SystemKind::kLease && key.starts_with("p/"))) {
     const size_t tag = key.find('{');
     key.replace(tag, key.find('}') + 1 - tag, TagWithin(slots));
   }
   return IsWithin(slots, key) ? std::optional(key) : std::nullopt;
+}
+
+std::string HalfOfNote(const std::string& value, SlotRange slots) {
+  internal::v1::ShardChangeNote note;
+  note.ParseFromString(value);
+  for (int i = note.keys_size() - 1; i >= 0; --i) {
+    if (IsWithin(slots, note.keys(i))) continue;
+    note.mutable_kinds()->erase(note.kinds().begin() + i);
+    note.mutable_keys()->erase(note.keys().begin() + i);
+    note.mutable_versions()->erase(note.versions().begin() + i);
+  }
+  return note.SerializeAsString();
 }
 
 MemoryState HalfOf(const MemoryState& parent, SlotRange slots) {
@@ -41,6 +54,10 @@ MemoryState HalfOf(const MemoryState& parent, SlotRange slots) {
       record.value = change.SerializeAsString();
     }
   }
+  if (half.system_rows.contains(SystemKind::kChangeNote)) {
+    for (auto& [key, record] : half.system_rows[SystemKind::kChangeNote])
+      record.value = HalfOfNote(record.value, slots);
+  }
   half.applied->point = *parent.applied->sealed;
   half.applied->sealed.reset();
   half.applied->history.bytes_since_mark = 0;
@@ -52,7 +69,7 @@ MemoryState HalfOf(const MemoryState& parent, SlotRange slots) {
 const char* DifferingPart(const MemoryState& expected, const MemoryState& actual) {
   const auto counters = [](const AppliedPoint& at) {
     return std::tie(at.revision, at.clock, at.forgotten, at.history, at.has_stamped_rows, at.scaled_limits, at.sealed,
-                    at.cleanup);
+                    at.cleanup, at.tracking);
   };
   const auto members = [](const AppliedPoint& at) { return std::tie(at.point.configuration, at.target); };
   const auto is_indexed = [&](const auto& row) {

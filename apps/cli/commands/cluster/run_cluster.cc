@@ -145,6 +145,21 @@ std::string ProblemsJson(const std::vector<KvApi::Problem>& problems) {
   return JsonArray(items);
 }
 
+std::string BackupJson(const BackupApi::Progress& backup) {
+  JsonObject json;
+  json.Bool("has_point", backup.has_point).Id("age_ms", static_cast<uint64_t>(absl::ToInt64Milliseconds(backup.age)));
+  json.Id("interval_ms", static_cast<uint64_t>(absl::ToInt64Milliseconds(backup.interval)));
+  return json.Bool("late", backup.late).ToString();
+}
+
+std::string BackupText(const BackupApi::Progress& backup) {
+  const std::string age = DurationText(backup.age);
+  std::string text =
+      backup.has_point ? "the newest restore point is " + age + " old" : "no restore point yet, after " + age;
+  if (backup.interval != absl::ZeroDuration()) text += "; one is due every " + DurationText(backup.interval);
+  return backup.late ? "late: " + text : text;
+}
+
 std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join, bool can_finalize) {
   const KvApi::NodeView& node = status.node;
   JsonObject answered;
@@ -168,6 +183,7 @@ std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join,
   json.Id("requests_waiting_for_locks", status.requests_waiting_for_locks);
   json.Id("oldest_transaction_lock_ms",
           static_cast<uint64_t>(absl::ToInt64Milliseconds(status.oldest_transaction_lock)));
+  if (status.backup.has_value()) json.Raw("backup", BackupJson(*status.backup));
   if (!ReportsPlacement(status)) return json.ToString();
   json.Bool("balanced", status.balanced).Number("under_replicated_shards", status.under_replicated_shards);
   json.Number("moves_active", status.moves_active).Number("moves_planned", status.moves_planned);
@@ -207,8 +223,10 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
     lines.emplace_back("Keyspaces", Counted(status.keyspace_keys, "key", "keys") + " of that total");
   }
   if (status.history_bytes != 0) {
-    lines.emplace_back("History", SizeText(status.history_bytes) + " of past changes for watches, besides the data");
+    lines.emplace_back("History",
+                       SizeText(status.history_bytes) + " of past changes for watches and backups, besides the data");
   }
+  if (status.backup.has_value()) lines.emplace_back("Backup", BackupText(*status.backup));
   if (ReportsPlacement(status)) lines.emplace_back("Placement", BalanceText(status));
   if (!status.split.empty()) lines.emplace_back("Split", Harmless(status.split));
   if (status.transaction_locks != 0 || status.requests_waiting_for_locks != 0) {

@@ -12,7 +12,13 @@ namespace {
 using BackupStub = kv::v1::BackupService::Stub;
 
 BackupApi::HeldShard HeldShardOf(const kv::v1::HoldShardResponse& wire) {
-  return {wire.moment(), wire.revision(), wire.first_bucket(), wire.last_bucket(), wire.has_system_rows()};
+  return {wire.moment(),
+          wire.revision(),
+          wire.first_bucket(),
+          wire.last_bucket(),
+          wire.has_system_rows(),
+          wire.clock(),
+          {wire.position().offset(), wire.position().stamp()}};
 }
 
 }  // namespace
@@ -59,15 +65,40 @@ absl::StatusOr<BackupApi::HeldShard> ClientBackup::HoldShard(uint32_t position, 
   return HeldShardOf(*response);
 }
 
-absl::StatusOr<std::vector<BackupApi::HeldShard>> ClientBackup::OpenSnapshot(absl::Duration timeout) {
+absl::StatusOr<std::vector<BackupApi::HeldShard>> ClientBackup::OpenSnapshot(absl::Duration timeout, bool continuous) {
   kv::v1::OpenSnapshotRequest request;
+  request.set_continuous(continuous);
   request.set_known_version(kNewestClusterVersion);
   const auto response = calls_.Call(&BackupStub::OpenSnapshot, request, {timeout});
   if (!response.ok()) return response.status();
   std::vector<HeldShard> shards;
   shards.reserve(static_cast<size_t>(response->shards_size()));
-  for (const kv::v1::HoldShardResponse& shard : response->shards()) shards.push_back(HeldShardOf(shard));
+  for (const kv::v1::HoldShardResponse& shard : response->shards())
+    shards.emplace_back(HeldShardOf(shard)).continuous = continuous;
   return shards;
+}
+
+absl::Status ClientBackup::CloseSnapshot(const std::vector<HeldShard>& shards, absl::Duration timeout) {
+  kv::v1::CloseSnapshotRequest request;
+  for (const HeldShard& shard : shards) request.add_moments(shard.moment);
+  return calls_.Call(&BackupStub::CloseSnapshot, request, {timeout}).status();
+}
+
+absl::Status ClientBackup::TrackBackup(const Tracking& tracking, absl::Duration timeout) {
+  kv::v1::TrackBackupRequest request;
+  request.set_repository(tracking.repository);
+  request.set_interval_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(tracking.interval)));
+  request.set_point_age_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(tracking.point_age)));
+  for (const HeldShard& shard : tracking.stored) {
+    kv::v1::HoldShardResponse& stored = *request.add_stored();
+    stored.set_last_bucket(shard.last_bucket);
+    stored.mutable_position()->set_offset(shard.position.offset);
+  }
+  return calls_.Call(&BackupStub::TrackBackup, request, {timeout}).status();
+}
+
+absl::Status ClientBackup::ForgetBackup(absl::Duration timeout) {
+  return calls_.Call(&BackupStub::ForgetBackup, kv::v1::ForgetBackupRequest(), {timeout}).status();
 }
 
 absl::StatusOr<BackupApi::ShardPart> ClientBackup::ReadShard(const ShardQuery& query, absl::Duration timeout) {
@@ -75,22 +106,25 @@ absl::StatusOr<BackupApi::ShardPart> ClientBackup::ReadShard(const ShardQuery& q
   request.set_shard(query.shard);
   request.set_moment(query.moment);
   request.set_cursor(query.cursor);
-  request.mutable_skip_buckets()->Add(query.skip_buckets.begin(), query.skip_buckets.end());
+  request.set_continuous(query.continuous);
   auto response = calls_.Call(&BackupStub::ReadShard, request, {timeout});
   if (!response.ok()) return response.status();
   return ShardPart{TakeBackupKeys(*response), response->cursor(), response->leased_keys()};
 }
 
-absl::StatusOr<BackupApi::ShardHashes> ClientBackup::HashShard(uint32_t shard, uint64_t moment,
-                                                               const ShardHashes& previous, absl::Duration timeout) {
-  kv::v1::HashShardRequest request;
-  request.set_shard(shard);
+absl::StatusOr<BackupApi::ChangedRows> ClientBackup::ReadChangedRows(uint64_t moment, Position after,
+                                                                     const std::string& cursor,
+                                                                     absl::Duration timeout) {
+  kv::v1::ReadChangedRowsRequest request;
   request.set_moment(moment);
-  request.set_cursor(previous.cursor);
-  request.mutable_hashes()->Add(previous.hashes.begin(), previous.hashes.end());
-  const auto response = calls_.Call(&BackupStub::HashShard, request, {timeout});
+  request.mutable_after()->set_offset(after.offset);
+  request.mutable_after()->set_stamp(after.stamp);
+  request.set_cursor(cursor);
+  auto response = calls_.Call(&BackupStub::ReadChangedRows, request, {timeout});
   if (!response.ok()) return response.status();
-  return ShardHashes{{response->hashes().begin(), response->hashes().end()}, response->cursor()};
+  ChangedRows changed{TakeBackupKeys(*response), TakeSystemRows(*response), {}, response->cursor()};
+  for (const kv::v1::SystemRow& row : response->deleted()) changed.deleted.push_back({row.kind(), row.key()});
+  return changed;
 }
 
 absl::Status ClientBackup::RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) {
@@ -108,6 +142,7 @@ absl::StatusOr<BackupApi::SystemPart> ClientBackup::ReadSystemRows(const SystemQ
   request.set_after_key(query.after_key);
   request.set_renew_only(query.renew_only);
   request.set_with_keyspaces(query.with_keyspaces);
+  request.set_continuous(query.continuous);
   auto response = calls_.Call(&BackupStub::ReadSystemRows, request, {timeout});
   if (!response.ok()) return response.status();
   if (response->more() && response->rows().empty()) {

@@ -97,6 +97,10 @@ KvApi::ClusterStatus FromWire(const cluster::v1::GetStatusResponse& response) {
   result.approximate_bytes = response.approximate_bytes();
   result.keyspace_keys = response.keyspace_keys();
   result.history_bytes = response.history_bytes();
+  if (const cluster::v1::BackupStatus& backup = response.backup(); response.has_backup()) {
+    result.backup = {backup.has_point(), absl::Milliseconds(backup.age_ms()), absl::Milliseconds(backup.interval_ms()),
+                     backup.late()};
+  }
   result.actors = response.actors();
   result.actor_restarts = response.actor_restarts();
   result.dead_letters = response.dead_letters();

@@ -1,0 +1,63 @@
+// The end of a repository to which a backup adds its points: which point the next one builds on, and which files are
+// no longer needed.
+#ifndef TROUPE_APPS_CLI_BACKUP_REPOSITORY_POINT_CHAIN_H_
+#define TROUPE_APPS_CLI_BACKUP_REPOSITORY_POINT_CHAIN_H_
+
+#include <cstddef>
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "apps/cli/backup/repository/repository.h"
+
+namespace troupe {
+
+class PointChain {
+ public:
+  // So many points stay however old they are. Otherwise the first point after a long outage would expire all others.
+  static constexpr size_t kMinKeptPoints = 7;
+
+  // The repository must have been listed, and outlive the chain.
+  PointChain(Repository& repository, absl::Duration keep) : repository_(repository), keep_(keep) {}
+
+  // Changes nothing. kFailedPrecondition: the destination holds another cluster's backup, or something else.
+  absl::Status CheckOwner(const std::string& cluster_id);
+  // Follows CheckOwner, and finds out whether the newest point is whole.
+  absl::Status Load();
+  // Lists the repository again, to find that out anew.
+  absl::Status Recheck();
+  // Deletes what interrupted backups have left. Only the holder of the lock may do that.
+  absl::Status DeleteUnfinished();
+
+  bool empty() const { return repository_.points().empty() && !repository_.has_plain_backup(); }
+  // The point whose changes the next one may store; null if the next one must copy all shards.
+  const RestorePoint* previous() const {
+    return newest_.has_value() && damage_.ok() && !newest_->manifest.incomplete() ? &newest_->manifest : nullptr;
+  }
+  // Why the newest point is not whole.
+  const absl::Status& damage() const { return damage_; }
+  // The time for a point whose snapshot has just returned. It is after all earlier points, whatever the clock says.
+  PointTime NextTime(absl::Time now) const;
+
+  // Completes the manifest, and stores it.
+  absl::Status Commit(RestorePoint& point);
+  // Deletes the files that only expired points need.
+  absl::Status DeleteExpired();
+
+ private:
+  void AddNeededFiles(const NamedPoint& point);
+  void CheckNeededFiles();
+  PointTime KeptFromAt(PointTime time) const;
+
+  Repository& repository_;
+  const absl::Duration keep_;
+  std::optional<NamedPoint> newest_;  // among those whose manifest is intact
+  PointTime plain_backup_time_ = 0;
+  Destination::Sizes needed_;  // by the newest point
+  absl::Status damage_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_CLI_BACKUP_REPOSITORY_POINT_CHAIN_H_

@@ -28,7 +28,7 @@ RUN groupadd --gid=10001 troupe && \
     install -d -o troupe -g troupe /var/lib/troupe /etc/troupe/tls
 RUN --mount=type=bind,from=build,source=/src/dist,target=/dist \
     apt-get update && \
-    apt-get install --yes --no-install-recommends /dist/troupe_*.deb && \
+    apt-get install --yes --no-install-recommends /dist/troupe_*.deb rclone && \
     rm -rf /var/lib/apt/lists/*
 USER 10001:10001
 WORKDIR /var/lib/troupe

@@ -207,6 +207,11 @@ def deploy(job: Job, package: str) -> None:
         process_tests("deploy_manifests")(job, "manifests", KUBERNETES_TOOLS=programs)
 
 
+def s3(job: Job) -> None:
+    if server := deploy_tool(job, "seaweedfs"):
+        process_tests("s3_backup")(job, SEAWEEDFS=server)
+
+
 def image(job: Job) -> None:
     with job.line(summary="deploy/Dockerfile; the log is .troupe/image.log"):
         flags = ["--prebuilt"] if "prebuilt" in job.flags else []

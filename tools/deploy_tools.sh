@@ -8,6 +8,7 @@
 #   deploy_tools.sh DIR compose      the program docker-compose
 #   deploy_tools.sh DIR kubernetes   the directory with kube-apiserver, kubectl, etcd and docker-compose
 #   deploy_tools.sh DIR glibc        a conda prefix with AlmaLinux 9's glibc 2.34, GCC 11's libgcc_s and time zones
+#   deploy_tools.sh DIR seaweedfs    the program weed, an S3 server
 #   deploy_tools.sh DIR actionlint   the linter for GitHub's workflows
 set -euo pipefail
 
@@ -73,6 +74,10 @@ case $2 in
   kubernetes)
     from_conda kubernetes-1.34 kubernetes-server=1.34 kubernetes-client=1.34 etcd docker-compose
     echo "$path/bin"
+    ;;
+  seaweedfs)
+    from_conda seaweedfs seaweedfs
+    echo "$path/bin/weed"
     ;;
   glibc)
     grep -qsx VERSION_CODENAME=bookworm /etc/os-release || unavailable 'it needs a tarball from Debian 12'

@@ -7,6 +7,7 @@
 #   nghttp2, zlib    our gRPC server, and compressed requests
 #   toml++, libedit  the config file, and line editing
 #   libarchive       tar archives of backups, only in the CLI
+#   zstd             compresses restore points; librocksdb-dev installs it
 #   libunistring     UTF-8, and the width of text on a terminal
 #   hwloc            cores and NUMA nodes, for pinned workers
 #   libmicrohttpd    HTTP on our event loop; cpp-httplib needs a thread per connection
@@ -26,7 +27,7 @@ llvm_versions=(22 21 20 19)
 # The toolchain of --config=quick. It is no part of the cache key.
 for_quick=(clang-22 lld-22)
 for_test=(git strace python3-grpcio python3-protobuf python3-xxhash python3-pexpect python3-websockets)
-for_test+=(netcat-openbsd curl openssl)
+for_test+=(netcat-openbsd curl openssl rclone)
 # Unlike the package uwsgi, these start no service.
 for_test+=(uwsgi-core uwsgi-plugin-python3)
 for_lint=(clang-tidy-22 clang-format-14 git python3-venv shellcheck)

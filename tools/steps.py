@@ -122,6 +122,7 @@ GATE = [
         Step("peers", actions.build_neighbours, "test quick go", idle=True),
         Step("mixed", actions.mixed_cluster, "test go partitions", after="peers"),
         Step("etcd", actions.etcd, "test go partitions etcd"),
+        Step("s3", actions.s3),
         Step("console", process_tests("console", "console_changes", "console_data", "console_orders", "console_reading",
                                       "prometheus", "etcd_import"), "test looks"),
     ),

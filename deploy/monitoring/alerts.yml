@@ -265,14 +265,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running out of capacity ({{ $labels.subject }})."
           description: "Run troupe status for the numbers and the remedy."
+      - alert: TroupeBackupLate
+        expr: min by (job) (troupe_backup_age_seconds) > 60 + 3 * max by (job) (troupe_backup_interval_seconds)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The continuous backup has stored no restore point for {{ $value | humanizeDuration }}."
+          description: "Read the backup's output, or start it again. If it was ended on purpose, run troupe backup forget."
       - alert: TroupeBackupNearLimit
-        expr: sum by (job) (troupe_backup_limited_bytes) >= 90 * 2^30
+        expr: sum by (job) (troupe_backup_limited_bytes) >= 90 * 2^30 unless on (job) troupe_backup_age_seconds
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: "Durable actors, topics and keyspaces hold {{ $value | humanize1024 }}B, and backups fail above about 135 GiB."
-          description: "Shorten the retention of topics, truncate journals, compact keyspaces, or delete actors."
+          summary: "Durable actors, topics and keyspaces hold {{ $value | humanize1024 }}B, and archives fail above about 135 GiB."
+          description: "Back up to a directory or through rclone, which has no such limit."
       - alert: TroupeActorsCrash
         expr: sum by (job, instance) (increase(troupe_actor_restarts_total[10m])) > 5
         labels:

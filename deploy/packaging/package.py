@@ -119,6 +119,7 @@ class Packager:
         programs = self.add_programs(tree, "usr/", "vendor-completions")
         tree.copy("etc/troupe/troupe.toml", DEBIAN / "troupe.toml")
         tree.copy("lib/systemd/system/troupe.service", DEBIAN / "troupe.service")
+        tree.copy("lib/systemd/system/troupe-backup.service", CHECKOUT / "deploy/systemd/troupe-backup.service")
         tree.copy("usr/share/lintian/overrides/troupe", DEBIAN / "lintian-overrides")
         for script in ("postinst", "prerm", "postrm"):
             tree.copy(f"DEBIAN/{script}", DEBIAN / script, executable=True)
@@ -129,6 +130,7 @@ class Packager:
             # tzdata provides tzdata-bookworm, aliases such as US/Eastern are in tzdata-legacy.
             "Depends": "adduser, ca-certificates, tzdata, tzdata-legacy | tzdata-bookworm, "
             + host.shared_library_depends(programs),
+            "Recommends": "rclone",
             "Description": "distributed key-value store and actor runtime\n"
             " Troupe shards keys over a cluster and replicates them with Raft. This package\n"
             " contains the server troupe-node, its systemd service, the command-line\n"

@@ -88,8 +88,7 @@ void AddBackupStatus(const StatesByShard& shards, cluster::v1::GetStatusResponse
   warning.set_summary(absl::StrCat("the continuous backup has stored no restore point for ",
                                    DurationText(absl::Milliseconds(latest->age_ms))));
   warning.set_remedy(
-      "see the output of `troupe backup --every`, or start it again; if it was ended on purpose, run `troupe backup "
-      "forget`");
+      "read the backup's output, or start it again; if it was ended on purpose, run `troupe backup forget`");
 }
 
 }  // namespace troupe

@@ -52,9 +52,9 @@ std::optional<Problem> LargestReplicaWarning(const PlacementSnapshot& snapshot, 
     return std::nullopt;
   }
   const StateSize& size = largest->second;
-  const std::string history =
-      size.history_bytes == 0 ? ""
-                              : absl::StrCat(", including ", SizeText(size.history_bytes), " of history for watches");
+  const std::string history = size.history_bytes == 0 ? ""
+                                                      : absl::StrCat(", including ", SizeText(size.history_bytes),
+                                                                     " of history for watches and backups");
   return Problem{
       .summary = absl::StrCat("the largest replica on the full disk of node ", snapshot.map.Find(node)->name,
                               " is that of ", ShardName(largest->first), ", with ", SizeText(size.bytes), history),

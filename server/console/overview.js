@@ -60,10 +60,16 @@ function nodeRow(node) {
     number(node.reads.per_second), number(node.writes.per_second), millis(Math.max(node.reads.p99_ms, node.writes.p99_ms))];
 }
 
+function backupAge(backup) {
+  const age = span(backup.age_ms / 1000);
+  return h('span', {id: 'backup', class: backup.late && 'bad'}, backup.has_point ? `${age} old` : `none after ${age}`);
+}
+
 const storeFigures = (status) => figures(
   ['Keys (estimated)', number(Number(status.approximate_keys) + Number(status.keyspace_keys))],
   ['Data size', bytes(status.approximate_bytes)],
-  Number(status.history_bytes) > 0 && ['History for watches', bytes(status.history_bytes)],
+  Number(status.history_bytes) > 0 && ['Past changes', bytes(status.history_bytes)],
+  status.backup && ['Newest backup', backupAge(status.backup)],
   ['Shards serving', `${status.shards_serving} of ${status.shards}`],
   status.split && ['Splitting', h('a', {href: '#placement'}, `${status.shards} of ${status.wanted_shards} shards`)],
   ['Replicas per shard', status.copies_per_shard],

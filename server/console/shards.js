@@ -66,7 +66,7 @@ function cell(shard, name, most, gone) {
 function largestShards(all) {
   const sized = all.filter((shard) => Number(shard.size_bytes) > 0).sort((a, b) => b.size_bytes - a.size_bytes);
   return sized.length > 0 && [h('h2', null, 'Largest shards'),
-    quiet('The estimated disk space of one replica, and the part of it that is history for watches.'),
+    quiet('The estimated disk space of one replica, and the part of it that is history for watches and backups.'),
     table(['Shard', '#Size', '#History'],
       sized.slice(0, LARGEST_SHOWN).map((shard) => [String(shard.id), bytesOrDash(shard.size_bytes), bytesOrDash(shard.history_bytes)]))];
 }
@@ -81,7 +81,7 @@ function details(shard) {
       : 'No leader: the shard is unavailable. ',
     `Slots ${slots}, revision ${number(shard.revision)}. `,
     Number(shard.size_bytes) > 0 && `Size ${bytes(shard.size_bytes)}`,
-    Number(shard.history_bytes) > 0 && `, including ${bytes(shard.history_bytes)} of history for watches`,
+    Number(shard.history_bytes) > 0 && `, including ${bytes(shard.history_bytes)} of history for watches and backups`,
     Number(shard.size_bytes) > 0 && '. ',
     `${number(load.reads)} reads/s, ${number(load.writes)} writes/s. `,
     underReplicated().includes(shard.id) && h('span', {class: 'bad'}, 'The shard is under-replicated. '),

@@ -1,6 +1,5 @@
 """What the CLI makes of actors in states that take long to reach. The tests store their rows as a restore does."""
 
-import json
 import os
 import tarfile
 import time
@@ -8,6 +7,7 @@ import time
 import claims
 import cli_jobs
 import node
+import plain_backup
 from troupe.internal.v1.actor_rows_pb2 import ActorHead, QueuedMessage
 from troupe.kv.v1 import backup_pb2, backup_pb2_grpc
 
@@ -99,7 +99,7 @@ class BackupFormatTest(RowsTest):
 
     def backup_format(self, name):
         self.cli("backup", name)
-        return json.loads((self.path / name / "MANIFEST").read_text().splitlines()[0])["format"]
+        return plain_backup.write(self.n1, self.path / (name + "-archive"))["format"]
 
     def store_inbox(self, count, **head):
         numbers = range(1, count + 1)

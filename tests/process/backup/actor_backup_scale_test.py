@@ -1,10 +1,9 @@
 """The slow cases of backups with durable actors."""
 
-import json
-
 import actor_backups
 import claims
 import node
+import plain_backup
 from actor_backups import ask, backup_service
 
 from troupe.kv.v1 import backup_pb2
@@ -16,10 +15,11 @@ class ActorBackupScaleTest(actor_backups.ActorBackupCase):
     def test_many_actors_are_backed_up_in_files_of_limited_size(self):
         source = self.start_node("--shards=2")
         ask(source, "counter:first", "Add", n=42)
-        self.troupe(source, "backup", self.backup)
+        one = self.backup.with_name("one")
+        plain_backup.write(source, one)
         (head,) = (
             row
-            for path in self.backup.glob("*.rows")
+            for path in one.glob("*.rows")
             for row in backup_pb2.RestoreSystemRowsRequest.FromString(path.read_bytes()).rows
             if row.kind == 2
         )
@@ -33,7 +33,7 @@ class ActorBackupScaleTest(actor_backups.ActorBackupCase):
                 backup_pb2.RestoreActorRowsRequest(rows=rows), timeout=node.DEADLINE
             )
         self.assertEqual(self.summary(source, "backup", self.backup)["actors"], COUNTERS)
-        files = json.loads((self.backup / "MANIFEST").read_text().splitlines()[0])["actors"]["files"]
+        files = plain_backup.write(source, self.backup.with_name("all"))["actors"]["files"]
         self.assertGreater(len(files), 2)
         self.assertLess(max(int(file["bytes"]) for file in files), 5 << 20)
 

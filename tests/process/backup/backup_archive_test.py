@@ -7,11 +7,9 @@ import os
 import pathlib
 import pty
 import re
-import shlex
 import signal
 import subprocess
 import tarfile
-import textwrap
 
 import claims
 import node
@@ -19,8 +17,6 @@ from actor_backups import ask
 from fencing_test import Relay
 
 from troupe.kv.v1 import kv_pb2
-
-DEPLOY = pathlib.Path(node.RUNFILES, "deploy")
 
 
 def with_member(archive, name, content=b"", **fields):
@@ -106,8 +102,6 @@ class BackupArchiveTest(node.NodeTest):
         files = {path: path.stat() for path in directory.glob("*.keys")}
         self.assertEqual({stat.st_mode & 0o777 for stat in files.values()}, {0o600})
         self.assertIn(b"intact: 67 keys", self.troupe(self.source, "backup", "verify", directory)[0])
-        self.troupe(self.source, "backup", directory)
-        self.assertTrue(all(path.stat().st_mtime_ns == stat.st_mtime_ns for path, stat in files.items()))
         names = os.listdir(directory)
         (directory / "lost+found").mkdir()
         for members in (names, ["."], [*names, "lost+found"], ["--format=posix", "-C", "..", "unpacked"]):
@@ -199,25 +193,6 @@ class BackupArchiveTest(node.NodeTest):
         for command, code in ((["backup"], 5), (["restore", "--again"], 2)):
             said = self.troupe(self.source, *command, "-", archive=archive, wrapper=small_files, code=code)[1]
             self.assertRegex(said, f"cannot write a temporary file in {re.escape(str(self.tmpdir))}: .*set TMPDIR")
-
-    def test_the_scheduled_examples_replace_old_archives_only_after_a_good_backup(self):
-        unit = (DEPLOY / "systemd/troupe-backup.service").read_text().replace("$$", "$").replace("%%", "%")
-        systemd = " && ".join(shlex.join(shlex.split(line)) for line in re.findall("^ExecStart=(.*)", unit, re.M))
-        job = (DEPLOY / "kubernetes/backup-cronjob.yaml").read_text()
-        shell, script = re.search(r"command: \[(.*?)\]\s+args:\s+- \|\n(.*?) +env:", job, re.DOTALL).groups()
-        failing = Relay(self, self.source, unknown=["ReadShard"])
-        for command in (["sh", "-c", systemd], [*shell.split(", "), textwrap.dedent(script)]):
-            directory = pathlib.Path(self.directory, "archives-" + command[0])
-            directory.mkdir()
-            old = directory / "troupe-old.tar.gz"
-            old.touch()
-            os.utime(old, (0, 0))
-            for at in (failing, self.source):
-                done = subprocess.run(command, cwd=directory, env=self.environment(at), capture_output=True,
-                                      timeout=node.DEADLINE, check=False)
-                (kept,) = directory.glob("*.tar.gz")
-                self.assertEqual((done.returncode != 0, kept == old), (at is failing, at is failing), done)
-            self.troupe(self.source, "backup", "verify", "-", archive=gzip.decompress(kept.read_bytes()))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Automatic splits wait for a backup, and come before a large restore."""
+"""Automatic splits wait for a backup unless it is continuous, and come before a large restore."""
 
 import concurrent.futures
 import threading
@@ -7,6 +7,7 @@ import actor_backups
 import claims
 import node
 from fencing_test import Relay
+from repositories import RunningBackup
 
 from troupe.kv.v1 import kv_pb2
 
@@ -37,7 +38,10 @@ class BackupAutoSplitTest(actor_backups.ActorBackupCase):
         backups.result()
         self.troupe(n4, "backup", self.backup)
         self.assertEqual(n1.api("status")["shards"], 3)
+        continuous = RunningBackup(self, n4, self.backup)
         node.wait_until("the splits follow", lambda: n1.api("status")["shards"] == 12, POLICY_DEADLINE)
+        continuous.await_point()
+        self.assertIn("intact: 1 key", self.troupe(n4, "backup", "verify", self.backup))
 
     def test_a_large_restore_splits_first_unless_the_number_is_fixed(self):
         source = self.start_node("--shards=3")

@@ -1,9 +1,7 @@
-"""A backup reads each shard in one pass, and an incremental one only the buckets that have changed."""
+"""The calls that read a shard check their requests, and a backup that is killed leaves nothing for long."""
 
-import collections
 import os
 import pathlib
-import re
 import subprocess
 
 import claims
@@ -14,17 +12,6 @@ import node
 from troupe.kv.v1 import backup_pb2, backup_pb2_grpc, kv_pb2
 
 MEGABYTE = 1 << 20
-
-
-def files(directory):
-    """The name of a bucket's file has the checksum of its content."""
-    return {path.name: path.stat().st_mtime_ns for path in directory.glob("*.keys")}
-
-
-def listed_buckets(directory):
-    """The manifest from its buckets on, without the size on disk, which the node measures anew every second."""
-    listed = (directory / "MANIFEST").read_text().splitlines()[0].partition('"buckets":')[2]
-    return re.sub(r',"stored_bytes":"\d+"', "", listed)
 
 
 class BackupPathsTest(node.NodeTest):
@@ -54,57 +41,43 @@ class BackupPathsTest(node.NodeTest):
         self.assertEqual(cli.returncode, 0, output)
         return output
 
-    def back_up(self, directory):
-        """Returns how often each RPC was called."""
-        calls = []
-        self.troupe(fencing_test.Relay(self, self.n1, calls.append), "backup", directory)
-        return collections.Counter(calls)
-
-    def test_an_unchanged_cluster_rewrites_no_file(self):
-        # The large values exceed what the CLI keeps in memory.
-        self.start_with_keys(shards=64, megabytes=20)
-        self.back_up(self.backup)
-        before = files(self.backup), listed_buckets(self.backup)
-        self.assertIn("content_hash", listed_buckets(self.backup))
-        self.assertIn("intact: 120 keys", self.troupe(self.n1, "backup", "verify", self.backup))
-        self.assertGreater(self.back_up(self.backup)["HashShard"], 0)
-        self.assertEqual((files(self.backup), listed_buckets(self.backup)), before)
-
-    def test_only_changed_buckets_are_transferred(self):
+    def test_a_buckets_hash_changes_only_with_its_keys(self):
         self.start_with_keys(shards=1, megabytes=5)
-        self.assertNotIn("HashShard", self.back_up(self.backup))
-        before = files(self.backup)
-        calls = self.back_up(self.backup)
-        self.assertGreater(calls["HashShard"], 1)
-        self.assertNotIn("ReadShard", calls)
+        stub = backup_pb2_grpc.BackupServiceStub(self.n1.channel)
 
+        def hashes():
+            hold = backup_pb2.HoldShardRequest(known_version=node.NEWEST_VERSION)
+            moment, part = stub.HoldShard(hold, timeout=node.DEADLINE).moment, backup_pb2.HashShardResponse()
+            while part.cursor or not part.hashes:
+                request = backup_pb2.HashShardRequest(moment=moment, cursor=part.cursor, hashes=part.hashes)
+                part = stub.HashShard(request, timeout=node.DEADLINE)
+            return set(enumerate(part.hashes))
+
+        before = hashes()
+        self.assertEqual(hashes(), before)
         self.put(b"key7", b"changed")
         self.n1.kv.Delete(kv_pb2.DeleteRequest(key=b"key8"), timeout=node.DEADLINE)
-        self.back_up(self.backup)
-        after = files(self.backup)
-        self.assertEqual((len(before.items() - after.items()), len(after.items() - before.items())), (2, 1))
-        complete = pathlib.Path(self.directory, "complete")
-        self.back_up(complete)
-        self.assertEqual(listed_buckets(self.backup), listed_buckets(complete))
+        self.assertEqual(len(hashes() - before), 2)
 
-    def test_a_killed_backup_leaves_the_previous_one_and_no_temporary_file(self):
+    def test_a_killed_backup_leaves_the_previous_point_and_files_that_the_next_one_deletes(self):
         self.start_with_keys(shards=1, megabytes=0)
-        self.back_up(self.backup)
-        before = set(os.listdir(self.backup))
+        self.troupe(self.n1, "backup", self.backup)
+        before = set(self.backup.iterdir())
         for i in range(24):
-            self.put(b"large%d" % i, bytes(MEGABYTE))
-        calls = []
+            self.put(b"large%d" % i, os.urandom(MEGABYTE))
 
-        def kill_after_spilling(name):
-            calls.append(name)
-            if calls.count("ReadShard") == 11:
+        def kill_after_a_file(_):
+            if set(self.backup.iterdir()) != before:
                 cli.kill()
 
-        with self.start_cli(fencing_test.Relay(self, self.n1, kill_after_spilling), "backup", self.backup) as cli:
+        with self.start_cli(fencing_test.Relay(self, self.n1, kill_after_a_file), "backup", self.backup) as cli:
             self.assertEqual(cli.wait(3 * node.DEADLINE), -9)
-        self.assertEqual(set(os.listdir(self.backup)), before)
+        (left,) = set(self.backup.iterdir()) - before
+        unfinished = left.with_name(left.name + ".tmp")
+        unfinished.touch()
         self.assertIn("intact: 100 keys", self.troupe(self.n1, "backup", "verify", self.backup))
-        self.assertIn("124 keys", self.troupe(self.n1, "backup", self.backup))
+        self.assertIn("24 changed rows", self.troupe(self.n1, "backup", self.backup))
+        self.assertFalse(left.exists() or unfinished.exists())
 
     def test_requests_are_checked_and_skipped_buckets_left_out(self):
         self.start_with_keys(shards=2, megabytes=0)
@@ -126,6 +99,15 @@ class BackupPathsTest(node.NodeTest):
             self.assert_refused(invalid, stub.ReadShard, request)
         for fields in ({"hashes": [1] * 512}, {"cursor": b"c"}, {"cursor": b"c", "hashes": [1]}):
             self.assert_refused(invalid, stub.HashShard, backup_pb2.HashShardRequest(shard=1, moment=moment, **fields))
+        for fields in ({}, {"repository": 1, "interval_ms": 2**64 - 1}, {"repository": 1, "stored": [{}] * 1025}):
+            self.assert_refused(invalid, stub.TrackBackup, backup_pb2.TrackBackupRequest(**fields))
+        changes = backup_pb2.ReadChangedRowsRequest
+        self.assert_refused(invalid, stub.ReadChangedRows, changes(moment=moment, cursor=bytes(5000)))
+        self.assert_refused(grpc.StatusCode.OUT_OF_RANGE, stub.ReadChangedRows, changes(moment=moment, cursor=b"c"))
+        snapshot = stub.OpenSnapshot(backup_pb2.OpenSnapshotRequest(known_version=node.NEWEST_VERSION), node.DEADLINE)
+        closed = snapshot.shards[1].moment
+        stub.CloseSnapshot(backup_pb2.CloseSnapshotRequest(moments=[closed, 0, 2**64 - 1]), timeout=node.DEADLINE)
+        self.assert_refused(grpc.StatusCode.ABORTED, stub.ReadShard, read(moment=closed))
         self.assert_refused(grpc.StatusCode.ABORTED, stub.ReadShard, read(moment=moment + 1))
 
 

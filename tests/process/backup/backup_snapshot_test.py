@@ -1,7 +1,6 @@
 """A backup is of one point in time, and starts over only if its snapshot is lost."""
 
 import concurrent.futures
-import json
 import random
 import threading
 
@@ -71,7 +70,7 @@ class BackupSnapshotTest(actor_backups.ActorBackupCase):
 
         def after(method):
             # Money also moves between any two reads.
-            if method == "ReadShard":
+            if method in ("ReadShard", "ReadChangedRows"):
                 transfer(nodes[0])
 
         relay = Relay(self, nodes[1], after)
@@ -119,7 +118,7 @@ class BackupSnapshotTest(actor_backups.ActorBackupCase):
         snapshots, _, after, restored = self.back_up_while(lambda leader, _: leader.kill())
         self.assertEqual((snapshots, restored), (2, after))
 
-    def test_a_transient_error_repeats_one_call_and_a_new_snapshot_reuses_finished_shards(self):
+    def test_a_transient_error_repeats_one_call_and_a_lost_view_the_snapshot(self):
         n1 = self.start_node("--shards=8")
         for i in range(100):
             n1.kv.Set(kv_pb2.SetRequest(key=b"key%d" % i, value=b"v"), timeout=node.DEADLINE)
@@ -134,30 +133,20 @@ class BackupSnapshotTest(actor_backups.ActorBackupCase):
         said = self.troupe(FailingRelay(self, n1, calls.append, {8: code.ABORTED}), "backup", second)
         self.assertIn("has lost its snapshot", said)
         self.assertEqual(calls.count("OpenSnapshot"), 2)
-        self.assertLessEqual(calls.count("ReadShard"), 7 + 3, "only the shards in progress are read again")
-        first_buckets, second_buckets = (
-            json.loads((each / "MANIFEST").read_text().splitlines()[0])["buckets"] for each in (self.backup, second)
-        )
-        self.assertEqual(first_buckets, second_buckets)
+        self.assertEqual(self.troupe(n1, "export", f"--backup={second}"), self.troupe(n1, "export"))
 
     def test_the_summary_says_that_a_backup_is_of_one_point_in_time(self):
         n1 = self.start_node("--shards=2")
         self.assertIn("; one point in time", self.troupe(n1, "backup", self.backup))
 
-    def test_the_files_of_unchanged_actors_are_kept(self):
+    def test_unchanged_actors_are_not_stored_again(self):
         n1 = self.start_node("--shards=4")
         for i in range(20):
             actor_backups.ask(n1, f"counter:{i}", "Add", n=1)
-
-        def files():
-            self.troupe(n1, "backup", self.backup)
-            return {(path.name, path.stat().st_mtime_ns) for path in self.backup.glob("*.rows")}
-
-        before = files()
+        self.assertEqual(self.summary(n1, "backup", self.backup)["actors"], 20)
         actor_backups.ask(n1, "counter:0", "Add", n=1)
-        after = files()
-        self.assertEqual((len(before - after), len(after - before)), (1, 1))
-        self.assertGreaterEqual(len(after), 4)
+        point = self.summary(n1, "backup", self.backup)
+        self.assertEqual((point["changed_rows"], point["copied_shards"]), (1, 0))
 
 
 if __name__ == "__main__":

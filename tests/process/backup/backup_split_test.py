@@ -19,9 +19,9 @@ class BackupSplitTest(SplitBackupCase):
         self.assertEqual((len(shards(n2)), relay.calls.count("OpenSnapshot")), (8, 1))
         self.assert_backup_is_whole()
 
-        relay = SplittingRelay(self, n2, "HashShard")
+        relay = SplittingRelay(self, n2, "OpenSnapshot")
         self.troupe(relay, "backup", self.backup)
-        self.assertNotIn("ReadShard", relay.calls, "the files of unchanged buckets are kept")
+        self.assertNotIn("ReadShard", relay.calls, "the children continue from their parents' positions")
         self.assert_backup_is_whole()
 
     def test_a_restore_raises_every_revision_while_shards_split(self):

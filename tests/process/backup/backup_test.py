@@ -11,6 +11,7 @@ import threading
 
 import claims
 import node
+import plain_backup
 
 from troupe.kv.v1 import kv_pb2
 
@@ -31,17 +32,16 @@ class BackupTest(node.NodeTest):
         self.assertEqual(done.returncode, code, done)
         return (done.stdout + done.stderr).decode()
 
-    def manifest(self, directory):
-        """What a backup says of each bucket's content, whatever the cluster's shards are."""
-        with open(os.path.join(directory, "MANIFEST")) as file:
-            buckets = json.loads(file.readline())["buckets"]
-        return {bucket["bucket"]: (bucket["content_hash"], bucket["keys"]) for bucket in buckets if "bucket" in bucket}
+    def contents(self, at):
+        """The keys with their values and versions, whatever the cluster's shards are."""
+        listed = map(json.loads, self.troupe(at, "-o", "json", "list", "--limit=0").splitlines())
+        return [{name: entry[name] for name in entry.keys() - {"revision", "ttl_ms"}} for entry in listed]
 
-    def back_up_one_key(self):
+    def back_up_one_key(self, plain=False):
         n1 = self.start_node()
         backup = pathlib.Path(self.directory, "backup")
         self.troupe(n1, "set", "a", "1")
-        self.troupe(n1, "backup", backup)
+        plain_backup.write(n1, backup) if plain else self.troupe(n1, "backup", backup)
         self.troupe(n1, "del", "a")
         return n1, backup
 
@@ -54,19 +54,20 @@ class BackupTest(node.NodeTest):
         for command in ("set a 1", "auth role add app --read=app/", "auth user add alice --role=app",
                         "auth token create alice"):
             self.troupe(source, *command.split())
-        self.assertIn("with users and roles", self.troupe(source, "backup", backup))
+        self.troupe(source, "backup", backup)
+        self.assertIn("with users and roles", self.troupe(source, "backup", "verify", backup))
         return source, backup
 
     def test_users_are_restored_into_a_cluster_with_other_shards(self):
         source, backup = self.back_up_users()
         self.troupe(source, "auth", "user", "add", "bob")
         self.troupe(source, "backup", backup)
-        (rows,) = backup.glob("*.rows")
+        rows = max(backup.glob("*.data"))
         self.assertEqual(rows.stat().st_mode & 0o077, 0)
         target = self.node("other").start("--shards=4")
 
         intact = rows.read_bytes()
-        rows.write_bytes(intact.replace(b"alice", b"alicf"))
+        rows.write_bytes(intact[:-1] + bytes([intact[-1] ^ 1]))
         for command in (["restore"], ["backup", "verify"]):
             self.assertIn(rows.name + " is damaged", self.troupe(target, *command, backup, code=6))
         rows.write_bytes(intact)
@@ -91,14 +92,14 @@ class BackupTest(node.NodeTest):
         self.assertEqual(self.users(source), users)
 
     def test_a_manifest_saved_on_windows_is_restored(self):
-        n1, backup = self.back_up_one_key()
+        n1, backup = self.back_up_one_key(plain=True)
         manifest = backup / "MANIFEST"
         manifest.write_bytes(b"\xef\xbb\xbf" + manifest.read_bytes().replace(b"\n", b" \r\n") + b"\t\r\n")
         self.troupe(n1, "restore", backup)
         self.assertEqual(self.troupe(n1, "get", "a"), "1\n")
 
     def test_files_beyond_their_limits_are_refused(self):
-        n1, backup = self.back_up_one_key()
+        n1, backup = self.back_up_one_key(plain=True)
         manifest = backup / "MANIFEST"
         line = manifest.read_bytes().splitlines()[0]
         os.truncate(next(backup.glob("*.keys")), 1 << 20)
@@ -145,10 +146,8 @@ class BackupTest(node.NodeTest):
         stop.set()
         for writer in writers:
             writer.join()
-        # Only what has changed since is copied.
-        names = set(os.listdir(first))
-        self.troupe(nodes[0], "backup", first)
-        self.assertTrue(names & set(os.listdir(first)) - {"MANIFEST"})
+        self.assertIn(" changed row", self.troupe(nodes[0], "backup", first))
+        contents = self.contents(nodes[0])
         self.assert_what_is_missing_is_named(nodes)
         nodes[0].stop()
 
@@ -157,7 +156,7 @@ class BackupTest(node.NodeTest):
         self.assertIn("the cluster has keys already", self.troupe(lone, "restore", first, code=5))
         self.troupe(lone, "restore", first, "--mix")
         self.troupe(lone, "backup", second)
-        self.assertEqual(self.manifest(first), self.manifest(second))
+        self.assertEqual(self.contents(lone), contents)
         # In milliseconds, because the text rounds up to a second and less than that may have passed.
         self.assertIn(json.loads(self.troupe(lone, "ttl", "ends", "-o", "json"))["ttl_ms"], range(3_540_000, 3_600_000))
         # A new version is above all that were restored.
@@ -166,7 +165,10 @@ class BackupTest(node.NodeTest):
         self.assertGreater(new.version, old)
         self.troupe(lone, "verify", "--full")
         self.assert_what_is_others_is_kept(lone, first)
-        self.assert_damage_is_found(lone, second)
+        self.assert_damage_is_found(lone, second, set(os.listdir(second)) - {"LOCK"})
+        plain = os.path.join(self.directory, "plain")
+        buckets = plain_backup.write(lone, plain)["buckets"]
+        self.assert_damage_is_found(lone, plain, [each["file"] for each in random.sample(buckets, 5)] + ["MANIFEST"])
 
     def assert_what_is_missing_is_named(self, nodes):
         nodes[2].kill()
@@ -190,10 +192,10 @@ class BackupTest(node.NodeTest):
             pass
         self.assertIn("something else, such as secret.keys", self.troupe(lone, "backup", mine, code=2))
         self.assertEqual(os.listdir(mine), ["secret.keys"])
-        self.assertIn("backup verify DIR", self.troupe(lone, "backup", "verify", code=2))
+        self.assertIn("backup verify REPO", self.troupe(lone, "backup", "verify", code=2))
 
-    def assert_damage_is_found(self, lone, directory):
-        for name in random.sample(sorted(set(os.listdir(directory)) - {"MANIFEST", "LOCK"}), 5) + ["MANIFEST"]:
+    def assert_damage_is_found(self, lone, directory, names):
+        for name in names:
             path = os.path.join(directory, name)
             with open(path, "r+b") as file:
                 content = file.read()

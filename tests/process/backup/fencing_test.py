@@ -155,8 +155,8 @@ class FencingTest(node.NodeTest):
         restore_keys(source, [b"deleted"], HIGH)
         highest = source.kv.Delete(kv_pb2.DeleteRequest(key=b"deleted"), timeout=node.DEADLINE).revision
         self.assertIn("skipped 24 keys with a lease", self.troupe(source, "backup", self.backup).stdout)
-        stored = [backup_pb2.RestoreKeysRequest.FromString(path.read_bytes()) for path in self.backup.glob("*.keys")]
-        self.assertEqual({key.key for file in stored for key in file.keys}, set(keys))
+        stored = self.troupe(source, "export", f"--backup={self.backup}").stdout.splitlines()
+        self.assertEqual({json.loads(line)["key"].encode() for line in stored}, set(keys))
 
         for count in (1, 7):
             target = self.start_node("--shards=%d" % count, name="of%d" % count)
@@ -166,25 +166,6 @@ class FencingTest(node.NodeTest):
             self.assertGreater(min(revisions(target)), int(restored["revisions_above"]))
             self.assert_fenced(target, clients, keys, highest)
             self.troupe(target, "verify", "--full")
-
-    def test_an_incremental_backup_follows_keys_that_are_attached_and_detached(self):
-        def back_up():
-            summary = self.summary(n1, "backup", self.backup)
-            self.assertTrue(summary.pop("point_in_time"))
-            self.assertEqual(self.summary(n1, "backup", "verify", self.backup), summary)
-            (file,) = self.backup.glob("*.keys")
-            return summary["keys"], summary.get("skipped_leased_keys", 0), (file.name, file.stat().st_mtime_ns)
-
-        n1 = self.start_node("--shards=2")
-        lease = grant(n1)
-        put(n1, b"{t}permanent")
-        *_, file = back_up()
-        put(n1, b"{t}other", lease=lease)
-        self.assertEqual(back_up(), (1, 1, file), "the previous backup's file is not rewritten")
-        put(n1, b"{t}other")
-        self.assertEqual(back_up()[:2], (2, 0))
-        put(n1, b"{t}permanent", lease=lease)
-        self.assertEqual(back_up()[:2], (1, 1))
 
     def test_export_and_import_skip_leased_keys(self):
         n1 = self.start_node("--shards=2")

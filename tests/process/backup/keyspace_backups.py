@@ -46,9 +46,6 @@ class KeyspaceCase(actor_backups.ActorBackupCase):
         dump.write_text(json.dumps({"header": {"revision": 50}, "kvs": entries, **fields}))
         return "import", "--format=etcd", "--keyspace=" + keyspace, dump
 
-    def manifest(self):
-        return json.loads((self.backup / "MANIFEST").read_text().splitlines()[0])
-
     def unpack(self, fixture):
         with tarfile.open(pathlib.Path(node.RUNFILES, "tests/process/formats", fixture)) as files:
             files.extractall(pathlib.Path(self.directory, "fixture"))

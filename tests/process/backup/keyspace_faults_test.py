@@ -9,6 +9,7 @@ import claims
 import etcd_api
 import grpc
 import node
+import plain_backup
 from keyspace_backups import LARGEST_VALUE, KeyspaceCase, contents, entry, revision
 
 # Deleting these takes several commits.
@@ -62,7 +63,9 @@ class BusyBackupTest(KeyspaceCase):
         self.troupe(source, *self.import_words([entry(key) for key in LONG_KEYS], "doomed"))
         self.troupe(source, "keyspace", "delete", "doomed", "--no-wait")
         self.assertEqual(self.summary(source, "backup", self.backup)["keyspaces"], 1)
-        self.assertEqual([file["keys"] for file in self.manifest()["keyspaces"]["files"]], ["3"])
+        self.assertLess(self.summary(source, "backup", "verify", self.backup)["keyspace_bytes"], 1000)
+        manifest = plain_backup.write(source, self.backup.with_name("plain"))
+        self.assertEqual([file["keys"] for file in manifest["keyspaces"]["files"]], ["3"])
         source.kill()
         source.start()
         node.wait_until("it is gone", lambda: list(self.keyspaces(source)) == ["default"])

@@ -131,7 +131,7 @@ class BackupTest(KeyspaceCase):
         self.kill_after("LoadKeyspace", 1, *restore)
         for flags in ((), ("--allow-incomplete",)):
             said = self.troupe(self.source, "backup", self.backup, *flags, code=6)
-            self.assertRegex(said, "(?s)skipped keyspace default.*the previous one was kept")
+            self.assertRegex(said, "(?s)skipped keyspace default.*none was made")
         self.assertRegex(self.troupe(self.source, "status"), "(?s)keyspace default is closed.*repeat it")
         self.troupe(*restore, "--again")
         self.assertEqual(contents(self.client), saved)
@@ -156,8 +156,9 @@ class BackupTest(KeyspaceCase):
 
     def test_the_size_includes_the_keyspaces(self):
         self.client.Put(key=b"large", value=bytes(400_000))
-        self.assertRegex(self.troupe(self.source, "backup", self.backup), r"0 native keys, 40\d(\.\d)? kB, 2 etcd")
-        result = self.summary(self.source, "backup", "verify", self.backup)
+        full = self.backup.with_name("full")
+        self.assertRegex(self.troupe(self.source, "backup", full), r"0 native keys, 40\d(\.\d)? kB, 2 etcd")
+        result = self.summary(self.source, "backup", "verify", full)
         self.assertEqual((result["bytes"], result["keyspace_bytes"] // 10_000), (0, 40))
 
     def test_only_a_new_directory_is_made_private(self):
@@ -228,23 +229,22 @@ class BackupTest(KeyspaceCase):
         self.assertIn("troupe upgrade finalize", self.troupe(old, *replace, code=REFUSED))
         self.assertEqual(self.keyspaces(old)["default"]["state"], "open")
         self.troupe(self.source, *replace, f"--above-revision={1 << 63}", code=REFUSED)
-        [file] = self.backup.glob("*.rows")
+        [file] = self.backup.glob("*.data")
         file.write_bytes(file.read_bytes()[:-1])
         self.troupe(self.source, *replace, code=DAMAGED)
         self.assertEqual(contents(self.client), saved)
 
     def test_an_incremental_backup_follows_changes_and_replaces_a_damaged_file(self):
-        [first] = self.backup.glob("*.rows")
+        [first] = self.backup.glob("*.data")
         first.write_bytes(first.read_bytes()[:-1])
         for command in ("backup verify", "restore"):
             self.assertIn(first.name, self.troupe(self.source, *command.split(), self.backup, code=DAMAGED))
         self.troupe(self.source, "backup", self.backup)
-        self.assertEqual(self.summary(self.source, "backup", "verify", self.backup)["keyspaces"], 2)
-        for name, files in (("default", 1), ("blue", 0)):
+        self.assertEqual(self.summary(self.source, "restore", self.backup, "--replace")["keyspaces"], 2)
+        for name, left in (("default", 1), ("blue", 0)):
             self.troupe(self.source, "keyspace", "delete", name)
             self.troupe(self.source, "backup", self.backup)
-            self.assertFalse(first.exists())
-            self.assertEqual(len(list(self.backup.glob("*.rows"))), files)
+            self.assertEqual(self.summary(self.source, "restore", self.backup, "--replace").get("keyspaces", 0), left)
 
     def test_a_client_that_would_take_keyspaces_for_actors_is_refused(self):
         stub = backup_service(self.source)

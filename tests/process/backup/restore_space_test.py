@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import os
-import pathlib
 import threading
 from collections.abc import Callable
 
@@ -96,7 +95,6 @@ class RestoreSpaceTest(actor_backups.ActorBackupCase):
 
     def test_a_backup_without_its_size_on_disk_only_gets_a_note(self) -> None:
         self.back_up(16, unknown=("GetShardMap",))
-        self.assertNotIn("stored_bytes", pathlib.Path(self.backup, "MANIFEST").read_text())
         self.leave_spare(10 * MIB)
         self.assertIn("the backup may not fit: target lacks", self.restore_with_late_space())
 

@@ -1,6 +1,5 @@
 """A restore keeps existing keys, reports what it did, and is recorded in the cluster."""
 
-import json
 import queue
 import re
 import subprocess
@@ -182,7 +181,7 @@ class RestoreTest(actor_backups.ActorBackupCase):
         self.kill_after("RestoreKeys", 1, self.source, "restore", self.backup, "--mix")
         self.assertEqual(self.troupe(self.source, "get", "later"), "1\n")
         [warning] = self.summary(self.source, "status")["warnings"]
-        made = json.loads((self.backup / "MANIFEST").read_text().splitlines()[0])["made"]
+        made = self.summary(self.source, "backup", "list", self.backup)["time"]
         self.assertIn(f"from {made} is unfinished", warning["summary"])
         self.troupe(self.source, "restore", self.backup, "--again")
         self.assertEqual(self.summary(self.source, "status")["warnings"], [])
@@ -266,9 +265,7 @@ class RestoreTest(actor_backups.ActorBackupCase):
             self.source.kv.Set(request, timeout=node.DEADLINE)
         self.assertLess(self.peak_memory(self.source, "backup", self.backup), 128)
         self.assertLess(self.peak_memory(self.target, "restore", self.backup), 128)
-        self.troupe(self.target, "backup", self.later)
-        (file,) = self.backup.glob("*.keys")
-        self.assertTrue((self.later / file.name).exists(), "its name has the checksum")
+        self.assertTrue(self.troupe(self.target, "export") == self.troupe(self.source, "export"))
 
 
 if __name__ == "__main__":

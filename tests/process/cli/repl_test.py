@@ -292,7 +292,6 @@ class ConfirmationTest(ReplTest):
             (f"txn {txn}", 'delete every key that starts with "{a}"'),
             (f"lease revoke {lease}", "deletes its keys (1 key)"),
             (f"import {export}", "overwrites every existing key"),
-            (f"backup {backup}", "replaces the backup in"),
             (f"restore {backup} --mix", "brings back what was deleted"),
             (f"restore {backup} --keyspace=blue --replace", "discards the present contents of the etcd keyspace blue"),
             ("keyspace delete blue", "deletes the keyspace blue"),

@@ -85,6 +85,16 @@ def alter_value(stopped, old, new):
     call("close", db)
 
 
+class LateBackupTest(remedies.RemedyTest):
+    def test_a_continuous_backup_that_has_stopped(self):
+        [n1] = self.create_cluster(1, shards=1)
+        request = backup_pb2.TrackBackupRequest(repository=1, interval_ms=1000)
+        backup_pb2_grpc.BackupServiceStub(n1.channel).TrackBackup(request, timeout=node.DEADLINE)
+        with self.remedy("if it was ended on purpose"):
+            self.assertGreater(n1.metric("troupe_backup_age_seconds"), 63)
+            self.follow()
+
+
 class LostNodeTest(remedies.RemedyTest):
     def test_a_dead_storage_node(self):
         self.create_cluster(3, shards=2)[2].kill()

@@ -16,6 +16,10 @@ trap 'rm -rf "$work"' EXIT
   echo 'del key:7'
   echo 'set expiring 1 --ttl=240000h'
 } | "$troupe" >/dev/null
+"$troupe" set gone 1
+# The rest of the data is stored as changes to this point.
+"$troupe" backup "$work/backup"
+"$troupe" del gone
 "$troupe" import - <<'KEYS'
 {"key": "empty", "value": ""}
 {"key": "Grüße 😀", "value": "\"\\\n\t\u0000\u001b\u007f\u2028"}

@@ -100,6 +100,16 @@ class PrometheusTest(tls_cluster.TlsTest):
                   for job, gib in {"well": 29, "near": 30}.items() for i in range(3)]
         self.assert_firing(series, "job", [{"labels": '{alertname="TroupeBackupNearLimit",job="near"}', "value": 1}])
 
+    def test_only_a_continuous_backup_alerts_when_it_is_late(self):
+        ages = {"well": "5x30", "stopped": "0+60x30", "hourly": "0+60x30", "single": "0+60x30"}
+        series = [{"series": f'troupe_backup_age_seconds{{job="{job}",instance="n1"}}', "values": values}
+                  for job, values in ages.items()]
+        # A shard that has missed the newest point is no cause for alarm.
+        series.append({"series": 'troupe_backup_age_seconds{job="well",instance="n2"}', "values": "0+60x30"})
+        series += [{"series": f'troupe_backup_interval_seconds{{job="{job}",instance="n1"}}', "values": f"{every}x30"}
+                   for job, every in {"well": 10, "stopped": 10, "hourly": 3600}.items()]
+        self.assert_firing(series, "job", [{"labels": '{alertname="TroupeBackupLate",job="stopped"}', "value": 1}])
+
     def test_work_that_waits_for_space_and_paced_writes_name_the_node(self):
         values = {'placement_missing_bytes{member="n3",work="move"}': "5000000+0x30",
                   'raft_paced_follower{member="n2"}': "1+0x30", 'raft_paced_follower{member="n1"}': "_x15 1+0x15"}

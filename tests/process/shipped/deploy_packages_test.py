@@ -169,10 +169,10 @@ class PackagesTest(sandbox.SandboxTest):
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         run("systemd-analyze", "security", "--offline=yes", "--threshold=20", root / UNIT)
 
-    def test_systemd_accepts_the_backup_examples(self):
-        examples = ROOTS["deb"] / "/usr/share/doc/troupe/examples"
-        service, timer = examples / "troupe-backup.service", examples / "troupe-backup.timer"
-        done = sandbox.attempt("systemd-analyze", "verify", "--man=no", service, timer)
+    def test_systemd_accepts_the_backup_service(self):
+        root = ROOTS["deb"]
+        service = root / "/lib/systemd/system/troupe-backup.service"
+        done = sandbox.attempt("systemd-analyze", "verify", "--man=no", f"--root={root.path}", service.name)
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         run("systemd-analyze", "security", "--offline=yes", "--threshold=20", service)
         # Together, these keep the spooled keys out of memory.

@@ -9,6 +9,7 @@ import time
 
 import claims
 import node
+import plain_backup
 import scale_cluster
 import stored_data
 from backlogs import Backlog
@@ -118,7 +119,7 @@ class TimersOfFormat12Test(FixtureTest):
         recorded = self.actor_rows(pathlib.Path(self.directory, "fixture/backup"))
         self.assertGreater(len(recorded["r"]), 100)
         self.assertEqual(len(recorded["w"]), 2)
-        self.troupe("backup", os.path.join(self.directory, "again"))
+        plain_backup.write(self.nodes[0], os.path.join(self.directory, "again"))
         again = self.actor_rows(pathlib.Path(self.directory, "again"))
         self.assertEqual(again["r"], recorded["r"])
         self.assertEqual(list(again["w"].items()), list(recorded["w"].items())[sum(expired):])

@@ -379,6 +379,10 @@ class BackupsTest(FixtureCase):
     def test_a_backup_of_format_8_is_restored_with_versions_ttls_and_a_feed(self) -> None:
         self.assert_restores_keys_and_feed("format-8", backup_format=8)
 
+    def test_a_repository_of_format_1_is_restored_with_versions_and_ttls(self) -> None:
+        self.assert_loads("repository-1", "restore", "backup", ignored={"revision", "ttl_ms"}, shards=3)
+        self.assertIn("orders", self.troupe(self.nodes[0], "topic", "list"))
+
     def test_a_backup_of_format_8_is_refused_at_version_15_and_restored_after_finalizing(self) -> None:
         with tarfile.open(os.path.join(FORMATS, "backup-format-8.tgz")) as files:
             files.extractall(self.directory)

@@ -8,6 +8,7 @@ import tarfile
 import claims
 import cli_jobs
 import node
+import plain_backup
 import stored_data
 from cli_jobs import NO
 from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
@@ -217,7 +218,7 @@ class TombstoneTablesTest(FixtureTest):
         self.open_directory()
         backup = self.path / "backup"
         self.cli("backup", str(backup))
-        self.assertIn('"format":7,', (backup / "MANIFEST").read_text())
+        self.assertEqual(plain_backup.write(self.n1, self.path / "archive")["format"], 7)
         self.assert_numbers_continue(self.n1)
         target = self.start_node("--shards=7", name="target")
         self.environment["TROUPE_ENDPOINT"] = target.address

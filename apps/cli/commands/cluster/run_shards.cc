@@ -96,7 +96,7 @@ Command DefineShards() {
               "hexadecimal. BEHIND is the lag of the slowest replica, in log entries.\n"
               "A shard that splits is replaced by two with new numbers.\n\n"
               "SIZE is the estimated disk space of one replica, and HISTORY is the part of it that holds past\n"
-              "changes for watches. A dash means none. JSON has them as size_bytes and history_bytes, and the\n"
+              "changes for watches and backups. A dash means none. JSON has size_bytes and history_bytes, and the\n"
               "plain format leaves them out.",
           .examples = "shards\nshards 2"};
 }

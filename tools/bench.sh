@@ -13,7 +13,7 @@ bench() {
     case $argument in
       --install-peers) install_peers=yes for_peers=(erlang-base libcaf-dev) ;;
       --etcd=off) arguments+=("$argument") ;;
-      --etcd=[!/]* | --html=[!/]* | --troupe-node=[!/]* | --baseline-node=[!/]* | --programs=[!/]*)
+      --etcd=[!/]* | --html=[!/]* | --troupe-node=[!/]* | --baseline-node=[!/]* | --programs=[!/]* | --baseline-cli=[!/]*)
         arguments+=("${argument%%=*}=$caller_directory/${argument#*=}")
         ;;
       [!/]*)
@@ -31,6 +31,11 @@ bench() {
     # shellcheck source=bench/messaging/run.sh
     source bench/messaging/run.sh
     bench_messaging "$install_peers" "$@"
+  fi
+  if [[ " $* " == *' backup '* ]]; then
+    packages "${for_build[@]}" python3
+    build //apps:troupe //apps:troupe-node //apps:troupe-bench
+    exec bench/backup.py "$@" </dev/null
   fi
   [[ " $* " != *' overview '* ]] || bench_overview "$install_peers" "$@"
   if [[ " $* " != *' load '* && " $* " =~ \ (--nodes[=\ ]3|etcd)\  && ! " $* " =~ \ --(etcd|down|watched|baseline-node) ]]; then

@@ -2,6 +2,7 @@
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_READER_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_READER_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -36,6 +37,11 @@ class BackupReader {
   static absl::StatusOr<BackupReader> Open(std::string place, Loader load);
 
   const BackupManifest& manifest() const { return manifest_; }
+  // A restore then continues above this revision.
+  void RaiseRevisions(uint64_t least) {
+    for (BackupManifest::Shard& shard : *manifest_.mutable_shards())
+      shard.set_revision(std::max(shard.revision(), least));
+  }
   // Whether all files were checked when it was opened.
   bool verified() const { return merged_keys_ != nullptr; }
 

@@ -19,17 +19,19 @@ absl::StatusOr<BackupReader> OpenRestorePoint(CommandCall call, const std::strin
   if (!catalog.ok()) return catalog.status();
   const absl::StatusOr<PointCatalog::Entry> chosen = catalog->Find(ChosenTime(call.invocation).value());
   if (!chosen.ok()) return chosen.status();
-  if (chosen->is_plain()) return repository.OpenPlainBackup();
 
   ProgressLine progress(call.print.console(), "read");
-  const absl::StatusOr<NamedPoint> point = repository.ReadPoint(chosen->name);
+  const auto merge = [&]() -> absl::StatusOr<BackupReader> {
+    const absl::StatusOr<NamedPoint> point = repository.ReadPoint(chosen->name);
+    return point.ok() ? MergePoint(repository, *point, filter, progress) : point.status();
+  };
+  absl::StatusOr<BackupReader> backup = chosen->is_plain() ? repository.OpenPlainBackup() : merge();
   // Clients have seen the versions of the newest point, also if an older one is restored.
-  absl::StatusOr<BackupReader> merged =
-      point.ok() ? MergePoint(repository, *point, catalog->highest_revision(), filter, progress) : point.status();
-  if (!absl::IsDataLoss(merged.status())) return merged;
+  if (backup.ok()) backup->RaiseRevisions(catalog->highest_revision());
+  if (chosen->is_plain() || !absl::IsDataLoss(backup.status())) return backup;
   const absl::StatusOr<PointCatalog::Damage> damage = catalog->Check(chosen->time, progress);
-  if (!damage.ok()) return merged;
-  return absl::DataLossError(absl::StrCat(merged.status().message(), "; ", NewestWholePointText(*damage)));
+  if (!damage.ok()) return backup;
+  return absl::DataLossError(absl::StrCat(backup.status().message(), "; ", NewestWholePointText(*damage)));
 }
 
 }  // namespace

@@ -17,8 +17,6 @@
 namespace troupe {
 namespace {
 
-constexpr absl::Duration kDefaultKeep = absl::Hours(7 * 24);
-
 // The errors of a backup's files.
 std::vector<absl::Status> CheckBackupFiles(CommandCall call, const BackupReader& backup) {
   ProgressLine progress(call.print.console(), "verified");
@@ -60,7 +58,7 @@ ExitCode VerifyPoints(CommandCall call, const std::string& source) {
   if (damage->newest_whole.has_value()) json.Text("newest_whole_point", PointTimeText(*damage->newest_whole));
   const ExitCode code = ReportDamage(call, damage->files, json);
   call.print.Note(NewestWholePointText(*damage) +
-                  "\n  once you delete a damaged file, the next point no longer depends on it");
+                  "\n  delete a damaged file and restart the backup; new points then no longer depend on it");
   return code;
 }
 
@@ -108,13 +106,12 @@ ExitCode ForgetBackup(CommandCall call) {
   return ExitCode::kDone;
 }
 
-absl::StatusOr<absl::Duration> BackupDurationOf(const Invocation& invocation, const char* flag,
-                                                absl::Duration otherwise, int max_days) {
-  if (!invocation.Has(flag)) return otherwise;
+absl::StatusOr<std::optional<absl::Duration>> BackupDurationOf(const Invocation& invocation, const char* flag,
+                                                               int max_days) {
+  if (!invocation.Has(flag)) return std::nullopt;
   const std::string text = invocation.ValuesOf(flag).back();
   const std::optional<absl::Duration> duration = ParseDurationWithDays(text);
-  if (duration.has_value() && *duration >= absl::Seconds(1) && *duration <= max_days * absl::Hours(24))
-    return *duration;
+  if (duration.has_value() && *duration >= absl::Seconds(1) && *duration <= max_days * absl::Hours(24)) return duration;
   return absl::InvalidArgumentError(absl::StrCat(flag, ": ", Quoted(text, kMaxShownValueBytes),
                                                  " must be a duration from 1s to ", max_days,
                                                  "d, such as 10s, 12h or 7d"));
@@ -133,12 +130,12 @@ static ExitCode RunBackup(CommandCall call) {
   }
   if (invocation.Has("--every") && invocation.Has("--allow-incomplete"))
     return UsageError(call, "--every and --allow-incomplete exclude each other");
-  const absl::StatusOr<absl::Duration> every = BackupDurationOf(invocation, "--every", absl::ZeroDuration(), 365);
-  const absl::StatusOr<absl::Duration> keep = BackupDurationOf(invocation, "--keep", kDefaultKeep, 36'500);
+  const auto every = BackupDurationOf(invocation, "--every", 365);
+  const auto keep = BackupDurationOf(invocation, "--keep", 36'500);
   for (const absl::Status& valid : {CheckDestinationName(destination), every.status(), keep.status()}) {
     if (!valid.ok()) return UsageError(call, valid.message());
   }
-  return RepositoryBackup(call, destination, *every, *keep).Run();
+  return RepositoryBackup(call, destination, every->value_or(absl::ZeroDuration()), *keep).Run();
 }
 
 Command DefineBackup() {
@@ -148,7 +145,7 @@ Command DefineBackup() {
       .usage = "REPO [--FLAG...], or: backup list|verify REPO, or: backup forget",
       .arguments = {{.name = "REPO"}},
       .flags = {{"--every", "10s", "add a restore point at this interval, until the command is stopped"},
-                {"--keep", "7d", "delete the points that are older (default 7d), but never the newest seven"},
+                {"--keep", "7d", "delete older points, but never the newest seven (default: as before, or 7d)"},
                 {"--allow-incomplete", "", "back up during an unfinished restore or import, to a new REPO or -"},
                 kAtFlag},
       .subcommands = {{"list", ListRestorePoints, "list the restore points", {{"REPO"}}, {}, /*needs_cluster=*/false},

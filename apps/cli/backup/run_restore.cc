@@ -12,6 +12,7 @@
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/backup/key_restore.h"
 #include "apps/cli/backup/keyspace_restore.h"
+#include "apps/cli/backup/repository/repository_lock.h"
 #include "apps/cli/backup/restore_protection.h"
 #include "apps/cli/backup/restore_recorder.h"
 #include "apps/cli/backup/restore_space.h"
@@ -84,9 +85,12 @@ absl::StatusOr<bool> CheckForKeys(CommandCall call) {
     if (record->id == 0 || AddsToCluster(call)) return record->id != 0;
     return absl::AlreadyExistsError("the cluster has an unfinished restore; to resume that, add --again");
   }
-  const auto page = call.api.List({.page_size = 1, .keys_only = true}, call.invocation.settings.timeout);
+  const auto page = call.api.List({.page_size = 16, .keys_only = true}, call.invocation.settings.timeout);
   if (!page.ok()) return page.status();
-  if (page->entries.empty() || AddsToCluster(call)) return !page->entries.empty();
+  // The new cluster's backup may be running already.
+  const bool has_keys = std::ranges::any_of(
+      page->entries, [](const auto& entry) { return !entry.key.starts_with(kRepositoryLockPrefix); });
+  if (!has_keys || AddsToCluster(call)) return has_keys;
   return absl::AlreadyExistsError(
       "the cluster has keys already, and a backup is restored into an empty one; to resume an interrupted restore, "
       "add --again; to write all keys that are missing, even deleted ones, add --mix");

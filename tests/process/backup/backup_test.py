@@ -35,7 +35,7 @@ class BackupTest(node.NodeTest):
     def contents(self, at):
         """The keys with their values and versions, whatever the cluster's shards are."""
         listed = map(json.loads, self.troupe(at, "-o", "json", "list", "--limit=0").splitlines())
-        return [{name: entry[name] for name in entry.keys() - {"revision", "ttl_ms"}} for entry in listed]
+        return [{name: entry[name] for name in entry.keys() - {"revision", "shard", "ttl_ms"}} for entry in listed]
 
     def back_up_one_key(self, plain=False):
         n1 = self.start_node()

@@ -11,6 +11,7 @@ import grpc
 import node
 from actor_backups import ask
 from backup_snapshot_test import ACCOUNTS, balances, transfer
+from fencing_test import Relay
 from repositories import RepositoryCase, RunningBackup, put
 from split_backups import split
 
@@ -110,6 +111,37 @@ class ContinuousBackupTest(RepositoryCase):
         self.assertEqual(first.stop(), 0)
         second.await_point()
         self.assertEqual(second.points()[0]["copied_shards"], 0)
+
+    def test_another_name_of_the_repository_brings_no_second_writer(self):
+        n1 = self.start_node()
+        first = RunningBackup(self, n1, f"rclone::local:{self.backup}")
+        first.await_point()
+        RunningBackup(self, n1, f"rclone::local:{self.backup}/../{self.backup.name}").await_output("waiting: another")
+        RunningBackup(self, n1, self.backup).await_output("the cluster has a continuous backup")
+        first.await_point()
+        self.troupe(n1, "backup", "verify", self.backup)
+
+    def test_the_cluster_expects_a_backup_that_cannot_create_its_directory(self):
+        n1 = self.start_node()
+        RunningBackup(self, n1, "/proc/points").await_output("cannot use /proc/points")
+        self.assertIn("backup", n1.api("status"))
+
+    def test_a_running_backup_does_not_keep_a_restore_out_of_its_empty_cluster(self):
+        n1, target = self.start_node(), self.start_node(name="target")
+        put(n1, b"key", b"1")
+        self.troupe(n1, "backup", self.backup)
+        repository = f"rclone::local:{self.backup.with_name('new')}"
+        backup = RunningBackup(self, target, repository)
+        backup.await_point()
+        self.troupe(target, "restore", self.backup)
+        backup.await_point()
+        self.assertEqual(self.exported(target, repository), {"key": "1"})
+
+    def test_points_that_must_copy_all_data_become_rarer(self):
+        n1 = self.start_node()
+        backup = RunningBackup(self, Relay(self, n1, unknown=["TrackBackup"]), self.backup)
+        backup.await_output("the next point follows in 4 s")
+        self.assertIn("copied 3 shards in full, for lack of change notes", backup.output())
 
     def test_the_systemd_service_runs_a_continuous_backup(self):
         unit = pathlib.Path(node.RUNFILES, "deploy/systemd/troupe-backup.service").read_text()

@@ -101,6 +101,11 @@ class PointsTest(RepositoryCase):
         other = self.start_node(name="other")
         self.assertIn("another cluster", self.troupe(other, "backup", self.backup, code=2))
 
+        restore_keys(n1, [b"later"], HIGH)
+        self.troupe(n1, "backup", self.backup)
+        self.troupe(other, "restore", self.backup, "--at=" + made)
+        self.assertGreater(min(revisions(other)), HIGH + GAP, "clients have seen the newest point's versions")
+
     def test_a_cluster_that_was_put_back_to_old_disks_is_copied_in_full(self):
         n1 = self.start_node("--shards=1")
         put(n1, b"padding", b"v" * 10_000)
@@ -162,6 +167,7 @@ class ErrorsTest(RepositoryCase):
             ("backup - --every=10s", "need a repository"),
             ("backup s3://bucket/path", "write rclone:REMOTE:PATH"),
             ("backup rclone:bucket", "write rclone:REMOTE:PATH"),
+            ("backup rclone::s3,secret_access_key=secret:bucket", "its settings belong in `rclone config`"),
             ("backup rclone:unknown:bucket", "didn't find section in config file"),
             ("backup list REPO/nothing", "holds no finished backup"),
         ):
@@ -227,7 +233,7 @@ class KillTest(RepositoryCase):
                 self.troupe(n1, "lease", "revoke", json.loads(lease)["lease"])
         self.assertEqual(set(operations), {"lsf", "copy", "rcat", "delete"})
         moments = [{path.name.partition("-")[0] for path in self.backup.glob(each)} for each in ("*.data", "*.point")]
-        self.assertLessEqual(*moments, "no data is left without its point")
+        self.assertGreaterEqual(min(moments[0]), min(moments[1]), "data without a point expires too")
         self.assertLess(len(moments[1]), 10)
 
 

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/utsname.h>
 
 #include <cerrno>
 #include <filesystem>
@@ -20,9 +21,11 @@ class DirectoryDestination final : public Destination {
  public:
   explicit DirectoryDestination(std::string path) : Destination(std::move(path)) {}
 
-  std::string CanonicalName() const override {
+  std::string UniqueName() const override {
+    utsname machine{};
+    uname(&machine);
     std::error_code ignored;
-    return std::filesystem::weakly_canonical(std::filesystem::absolute(name(), ignored) / ".", ignored).append("");
+    return absl::StrCat(machine.nodename, ":", std::filesystem::absolute(PathOf(""), ignored).string());
   }
 
   absl::StatusOr<Sizes> List() override {
@@ -91,8 +94,11 @@ std::string Destination::PathOf(const std::string& file) const {
 absl::Status CheckDestinationName(const std::string& name) {
   if (name.empty()) return absl::InvalidArgumentError("the name of the repository is empty");
   if (name.starts_with(kRclonePrefix)) {
-    if (name.find(':', sizeof(kRclonePrefix) - 1) != std::string::npos) return absl::OkStatus();
-    return absl::InvalidArgumentError("write rclone:REMOTE:PATH, where `rclone listremotes` shows REMOTE");
+    // REMOTE may begin with a colon. Settings follow it after a comma, and might bring a secret into each message.
+    const size_t end = name.find_first_of(":,", sizeof(kRclonePrefix));
+    if (end != std::string::npos && name[end] == ':') return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        "write rclone:REMOTE:PATH, where `rclone listremotes` shows REMOTE; its settings belong in `rclone config`");
   }
   return CheckLocalPath(name, "write rclone:REMOTE:PATH to reach it through rclone");
 }

@@ -32,8 +32,8 @@ class Destination {
   // As the user has written it, for messages.
   const std::string& name() const { return name_; }
   std::string PathOf(const std::string& file) const;
-  // The same for every process that uses this destination.
-  virtual std::string CanonicalName() const = 0;
+  // It differs for different destinations, also on different machines.
+  virtual std::string UniqueName() const = 0;
 
   // Empty if the destination does not exist.
   virtual absl::StatusOr<Sizes> List() = 0;

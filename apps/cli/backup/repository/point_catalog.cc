@@ -58,20 +58,37 @@ class DamageSurvey {
     });
   }
 
-  const std::vector<absl::Status>& errors() const { return errors_; }
+  // A running backup may have deleted expired files since the repository was listed. It deletes the oldest, manifests
+  // first, so no manifest is left from before such a file.
+  absl::Status ExcuseExpiredFiles() {
+    if (losses_.empty()) return absl::OkStatus();
+    Repository now = repository_;
+    if (absl::Status listed = now.List(); !listed.ok() || now.points().empty()) return listed;
+    const PointTime was_oldest = TimeInPointFileName(repository_.points().front()).value();
+    const PointTime oldest = TimeInPointFileName(now.points().front()).value();
+    std::erase_if(losses_, [&](const Loss& loss) { return was_oldest <= loss.time && loss.time < oldest; });
+    return absl::OkStatus();
+  }
+
+  std::vector<absl::Status> errors() const {
+    std::vector<absl::Status> errors;
+    errors.reserve(losses_.size());
+    for (const Loss& loss : losses_) errors.push_back(loss.error);
+    return errors;
+  }
 
  private:
   using Buckets = std::pair<uint32_t, uint32_t>;  // the first and the last
   struct Loss {
     PointTime time = 0;
     Buckets buckets;
+    absl::Status error;
   };
 
   // Returns the error if it is no damage.
   absl::Status AddDamage(PointTime time, const absl::Status& error, Buckets buckets = {0, kBuckets - 1}) {
     if (!absl::IsDataLoss(error)) return error;
-    losses_.push_back({time, buckets});
-    errors_.push_back(error);
+    losses_.push_back({time, buckets, error});
     return absl::OkStatus();
   }
 
@@ -80,7 +97,6 @@ class DamageSurvey {
   std::map<std::string, Buckets> buckets_of_files_;
   std::set<std::string> predecessors_;
   std::vector<Loss> losses_;
-  std::vector<absl::Status> errors_;
 };
 
 }  // namespace
@@ -146,6 +162,7 @@ absl::StatusOr<PointCatalog::Damage> PointCatalog::Check(PointTime until, Progre
                                       : survey.AddPoint(name, point, is_kept(name));
       });
   if (read.ok()) read = survey.ReadData(kept_from_, progress);
+  if (read.ok()) read = survey.ExcuseExpiredFiles();
   if (!read.ok()) return read;
 
   Damage damage{survey.errors()};

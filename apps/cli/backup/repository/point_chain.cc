@@ -7,20 +7,20 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "kvstore/directory/data_dir_io.h"
+#include "kvstore/keyspace/content_hash.h"
 
 namespace troupe {
 namespace {
 
-bool IsUnfinishedPointFile(const std::string& name) {
-  absl::string_view finished = name;
-  return absl::ConsumeSuffix(&finished, kUnfinishedSuffix) && TimeInPointFileName(std::string(finished)).has_value();
+// Also for a file that is still being written.
+std::optional<PointTime> TimeOfPointFile(const std::string& name) {
+  return TimeInPointFileName(std::string(absl::StripSuffix(name, kUnfinishedSuffix)));
 }
 
 // What an interrupted first backup, also of an earlier release, or a new volume may have.
 bool MayPrecedeFirstPoint(const std::string& name) {
-  return TimeInPointFileName(name).has_value() || IsUnfinishedPointFile(name) || ChecksumInFileName(name).has_value() ||
-         name == kBackupLockName || name == absl::StrCat(kBackupManifestName, kUnfinishedSuffix) ||
-         data_dir_io::IsVolumeMetadata(name);
+  return TimeOfPointFile(name).has_value() || ChecksumInFileName(name).has_value() || name == kBackupLockName ||
+         name == absl::StrCat(kBackupManifestName, kUnfinishedSuffix) || data_dir_io::IsVolumeMetadata(name);
 }
 
 absl::Status OtherClusterError(const Destination& destination, const std::string& made) {
@@ -32,6 +32,7 @@ absl::Status OtherClusterError(const Destination& destination, const std::string
 }  // namespace
 
 absl::Status PointChain::CheckOwner(const std::string& cluster_id) {
+  if (absl::Status listed = repository_.List(); !listed.ok()) return listed;
   absl::StatusOr<std::optional<NamedPoint>> newest = repository_.ReadNewestPoint();
   if (!newest.ok()) return newest.status();
   newest_ = *std::move(newest);
@@ -56,10 +57,16 @@ absl::Status PointChain::CheckOwner(const std::string& cluster_id) {
 }
 
 absl::Status PointChain::Load() {
-  if (!newest_.has_value()) return absl::OkStatus();
-  absl::Status read = repository_.ReadChain(*newest_, [this](const NamedPoint& point) { AddNeededFiles(point); });
-  if (!read.ok() && !absl::IsDataLoss(read)) return read;
-  damage_ = std::move(read);
+  if (!newest_.has_value() || newest_->name != loaded_) {
+    loaded_.clear();
+    needed_.clear();
+    damage_ = absl::OkStatus();
+    if (!newest_.has_value()) return absl::OkStatus();
+    absl::Status read = repository_.ReadChain(*newest_, [this](const NamedPoint& point) { AddNeededFiles(point); });
+    if (!read.ok() && !absl::IsDataLoss(read)) return read;
+    damage_ = std::move(read);
+    loaded_ = newest_->name;
+  }
   if (const std::string& last = repository_.points().back(); last != newest_->name) {
     damage_.Update(repository_.AboutFile(last, absl::DataLossError("is damaged")));
   }
@@ -89,11 +96,23 @@ void PointChain::CheckNeededFiles() {
   }
 }
 
-absl::Status PointChain::DeleteUnfinished() {
+absl::Status PointChain::DeleteUnfinished(absl::Time now) {
   // Older data without a manifest stays until it expires, because somebody may yet put the lost manifest back.
   const PointTime newest = repository_.points().empty() ? 0 : TimeInPointFileName(repository_.points().back()).value();
-  return repository_.Delete(
-      [newest](const std::string& name) { return IsUnfinishedPointFile(name) || TimeInPointFileName(name) > newest; });
+  return repository_.Delete([&](const std::string& name) {
+    const std::optional<PointTime> time = TimeOfPointFile(name);
+    return time > newest && time < absl::ToUnixMillis(now - kUnfinishedGrace);
+  });
+}
+
+uint64_t PointChain::repository_id() const {
+  const uint64_t stored = newest_.has_value() ? newest_->manifest.repository_id() : 0;
+  return stored != 0 ? stored : ChecksumOf(repository_.destination().UniqueName()) | 1;
+}
+
+absl::Duration PointChain::keep() const {
+  const int64_t stored = newest_.has_value() ? newest_->manifest.keep_ms() : 0;
+  return keep_.value_or(stored > 0 ? absl::Milliseconds(stored) : kDefaultKeep);
 }
 
 PointTime PointChain::NextTime(absl::Time now) const {
@@ -109,12 +128,21 @@ PointTime PointChain::KeptFromAt(PointTime time) const {
   const auto time_of = [](const std::string& name) { return TimeInPointFileName(name).value(); };
   const auto always_kept = points.end() - static_cast<std::ptrdiff_t>(std::min(points.size(), kMinKeptPoints - 1));
   const auto first_kept =
-      std::ranges::lower_bound(points.begin(), always_kept, time - absl::ToInt64Milliseconds(keep_), {}, time_of);
+      std::ranges::lower_bound(points.begin(), always_kept, time - absl::ToInt64Milliseconds(keep()), {}, time_of);
   // A longer `keep` cannot bring back the points that have expired.
   return std::max(time_of(*first_kept), newest_.has_value() ? newest_->manifest.kept_from() : 0);
 }
 
-absl::Status PointChain::Commit(RestorePoint& point) {
+absl::Status PointChain::Commit(RestorePoint& point, absl::Time now) {
+  // Another backup may have taken the files of so slow a point for leftovers.
+  if (now - absl::FromUnixMillis(point.time()) > kUnfinishedGrace / 2) {
+    if (absl::Status listed = repository_.List(); !listed.ok()) return listed;
+    for (const RestorePoint::File& file : point.files()) {
+      if (!repository_.files().contains(file.name())) return repository_.MissingFileError(file.name());
+    }
+  }
+  point.set_repository_id(repository_id());
+  point.set_keep_ms(absl::ToInt64Milliseconds(keep()));
   point.set_predecessor(newest_.has_value() ? newest_->name : "");
   point.set_kept_from(KeptFromAt(point.time()));
   const std::string bytes = EncodeFrame(point);
@@ -124,6 +152,7 @@ absl::Status PointChain::Commit(RestorePoint& point) {
   AddNeededFiles(named);
   const PointTime base = BaseOf(point);
   while (TimeInPointFileName(needed_.begin()->first) < base) needed_.erase(needed_.begin());
+  loaded_ = named.name;
   newest_ = std::move(named);
   damage_ = absl::OkStatus();
   return absl::OkStatus();
@@ -139,7 +168,14 @@ absl::Status PointChain::DeleteExpired() {
   if (!oldest.ok()) return absl::IsDataLoss(oldest.status()) ? absl::OkStatus() : oldest.status();
   const PointTime needed_from = std::min(BaseOf(oldest->manifest), BaseOf(newest_->manifest));
   return repository_.Delete(
-      [needed_from](const std::string& name) { return TimeInPointFileName(name).value_or(needed_from) < needed_from; });
+      [needed_from](const std::string& name) { return TimeOfPointFile(name).value_or(needed_from) < needed_from; });
+}
+
+bool PointChain::MakeRoom(absl::Time now) {
+  if (previous() == nullptr || keep() >= absl::Milliseconds(previous()->keep_ms())) return false;
+  newest_->manifest.set_kept_from(KeptFromAt(NextTime(now)));
+  const size_t before = repository_.files().size();
+  return DeleteExpired().ok() && repository_.files().size() < before;
 }
 
 }  // namespace troupe

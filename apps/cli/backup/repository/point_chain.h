@@ -4,6 +4,7 @@
 #define TROUPE_APPS_CLI_BACKUP_REPOSITORY_POINT_CHAIN_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -18,17 +19,25 @@ class PointChain {
   // So many points stay however old they are. Otherwise the first point after a long outage would expire all others.
   static constexpr size_t kMinKeptPoints = 7;
 
-  // The repository must have been listed, and outlive the chain.
-  PointChain(Repository& repository, absl::Duration keep) : repository_(repository), keep_(keep) {}
+  static constexpr absl::Duration kDefaultKeep = absl::Hours(7 * 24);
+  // Younger files without a manifest may be those of a backup that still runs, since not every writer sees the lock.
+  static constexpr absl::Duration kUnfinishedGrace = absl::Hours(1);
 
-  // Changes nothing. kFailedPrecondition: the destination holds another cluster's backup, or something else.
+  // The repository must outlive the chain. Without `keep`, points are kept for as long as before.
+  PointChain(Repository& repository, std::optional<absl::Duration> keep) : repository_(repository), keep_(keep) {}
+
+  // Lists the repository, and changes nothing. kFailedPrecondition: it has another cluster's backup, or something else.
   absl::Status CheckOwner(const std::string& cluster_id);
-  // Follows CheckOwner, and finds out whether the newest point is whole.
+  // Follows CheckOwner, and finds out whether the newest point is whole. That is quick if this chain has stored it.
   absl::Status Load();
   // Lists the repository again, to find that out anew.
   absl::Status Recheck();
-  // Deletes what interrupted backups have left. Only the holder of the lock may do that.
-  absl::Status DeleteUnfinished();
+  // Deletes what interrupted backups have left.
+  absl::Status DeleteUnfinished(absl::Time now);
+
+  // Never 0. Until the repository has a point, it follows from the destination's name.
+  uint64_t repository_id() const;
+  absl::Duration keep() const;
 
   bool empty() const { return repository_.points().empty() && !repository_.has_plain_backup(); }
   // The point whose changes the next one may store; null if the next one must copy all shards.
@@ -41,9 +50,12 @@ class PointChain {
   PointTime NextTime(absl::Time now) const;
 
   // Completes the manifest, and stores it.
-  absl::Status Commit(RestorePoint& point);
+  absl::Status Commit(RestorePoint& point, absl::Time now);
   // Deletes the files that only expired points need.
   absl::Status DeleteExpired();
+  // Points expire when a new one is stored, which a full destination prevents. So if `keep` was lowered, this lets them
+  // expire at once. Returns whether it has deleted any.
+  bool MakeRoom(absl::Time now);
 
  private:
   void AddNeededFiles(const NamedPoint& point);
@@ -51,10 +63,11 @@ class PointChain {
   PointTime KeptFromAt(PointTime time) const;
 
   Repository& repository_;
-  const absl::Duration keep_;
+  const std::optional<absl::Duration> keep_;
   std::optional<NamedPoint> newest_;  // among those whose manifest is intact
   PointTime plain_backup_time_ = 0;
-  Destination::Sizes needed_;  // by the newest point
+  std::string loaded_;         // the name of the point that `needed_` and `damage_` describe
+  Destination::Sizes needed_;  // by that point
   absl::Status damage_;
 };
 

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <optional>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -20,18 +22,17 @@ class PointChainTest : public testing::Test {
   void SetUp() override { ASSERT_TRUE(repository_.destination().TryLock().ok()); }
 
   // Adds a point without rows, of eight shards, as a backup does that was just started. Returns how many it copies.
-  int AddPointAfter(absl::Duration pause, absl::Duration keep = absl::Hours(7 * 24)) {
+  int AddPointAfter(absl::Duration pause, std::optional<absl::Duration> keep = std::nullopt) {
     now_ += pause;
     PointChain chain(repository_, keep);
-    EXPECT_EQ(repository_.List(), absl::OkStatus());
     EXPECT_EQ(chain.CheckOwner("cluster"), absl::OkStatus());
     EXPECT_EQ(chain.Load(), absl::OkStatus());
     std::vector<BackupApi::HeldShard> views;
     for (uint32_t i = 0; i < 8; ++i)
       views.push_back({.first_bucket = i * 128, .last_bucket = i * 128 + 127, .position = {1}});
-    RestorePoint point = PlanPoint(views, chain.previous(), chain.NextTime(now_), keep);
+    RestorePoint point = PlanPoint(views, chain.previous(), chain.NextTime(now_), chain.keep());
     point.set_cluster_id("cluster");
-    EXPECT_EQ(chain.Commit(point), absl::OkStatus());
+    EXPECT_EQ(chain.Commit(point, now_), absl::OkStatus());
     EXPECT_EQ(chain.DeleteExpired(), absl::OkStatus());
     return static_cast<int>(std::ranges::count(point.shards(), point.time(), &RestorePoint::Shard::copied_at));
   }
@@ -72,6 +73,50 @@ TEST_F(PointChainTest, TheNewestSevenPointsOutlastAnOutage) {
   EXPECT_EQ(WholePoints(), PointChain::kMinKeptPoints);
   AddPointAfter(absl::Seconds(10), /*keep=*/absl::Hours(365 * 24));
   EXPECT_EQ(WholePoints(), PointChain::kMinKeptPoints + 1) << "expired points do not come back";
+}
+
+TEST_F(PointChainTest, ABackupWithoutKeepLeavesALongerHistoryAlone) {
+  for (int day = 0; day < 20; ++day) AddPointAfter(absl::Hours(24), /*keep=*/absl::Hours(90 * 24));
+  AddPointAfter(absl::Hours(1));
+  AddPointAfter(absl::Hours(1));
+  EXPECT_EQ(WholePoints(), 22);
+}
+
+TEST_F(PointChainTest, OnlyALowerKeepMakesRoomWithoutANewPoint) {
+  for (int day = 0; day < 20; ++day) AddPointAfter(absl::Hours(24), /*keep=*/absl::Hours(90 * 24));
+  for (const int days : {90, 1}) {
+    PointChain chain(repository_, absl::Hours(days * 24));
+    ASSERT_EQ(chain.CheckOwner("cluster"), absl::OkStatus());
+    ASSERT_EQ(chain.Load(), absl::OkStatus());
+    EXPECT_EQ(chain.MakeRoom(now_ + absl::Hours(365 * 24)), days == 1);
+  }
+  EXPECT_LT(repository_.points().size(), 20);
+}
+
+TEST_F(PointChainTest, FilesWithoutAManifestGoAfterAnHourAndTheirSlowWriterNotices) {
+  PointChain slow(repository_, std::nullopt), other(repository_, std::nullopt);
+  RestorePoint point = PlanPoint({{.last_bucket = 1023}}, nullptr, slow.NextTime(now_), slow.keep());
+  const std::string name = PointFileName(point.time(), "rows", kPointDataSuffix);
+  point.add_files()->set_name(name);
+  ASSERT_EQ(repository_.destination().Put(name, "rows"), absl::OkStatus());
+  for (const int minutes : {59, 61}) {
+    ASSERT_EQ(other.CheckOwner("cluster"), absl::OkStatus());
+    ASSERT_EQ(other.DeleteUnfinished(now_ + absl::Minutes(minutes)), absl::OkStatus());
+    EXPECT_EQ(repository_.files().contains(name), minutes == 59);
+  }
+  EXPECT_EQ(slow.Commit(point, now_ + absl::Minutes(62)), repository_.MissingFileError(name));
+}
+
+TEST_F(PointChainTest, FilesThatExpireDuringACheckAreNoDamage) {
+  for (int day = 0; day < 20; ++day) AddPointAfter(absl::Hours(24));
+  const Repository listed_earlier = repository_;
+  const PointCatalog catalog = PointCatalog::Read(listed_earlier).value();
+  for (int day = 0; day < 3; ++day) AddPointAfter(absl::Hours(24));
+  ASSERT_GT(repository_.points().front(), listed_earlier.points().front());
+  std::ostringstream output;
+  Console console{output, output};
+  ProgressLine progress(console, "verified");
+  EXPECT_THAT(catalog.Check(INT64_MAX, progress).value().files, testing::IsEmpty());
 }
 
 TEST_F(PointChainTest, APointFollowsItsPredecessorEvenIfTheClockStepsBack) {

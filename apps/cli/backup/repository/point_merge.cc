@@ -162,14 +162,12 @@ class PointMerger {
 
 }  // namespace
 
-absl::StatusOr<BackupReader> MergePoint(const Repository& repository, const NamedPoint& point, uint64_t min_revision,
-                                        const RowFilter& filter, ProgressLine& progress) {
+absl::StatusOr<BackupReader> MergePoint(const Repository& repository, const NamedPoint& point, const RowFilter& filter,
+                                        ProgressLine& progress) {
   absl::StatusOr<LocalFile> scratch = LocalFile::CreateInTmpdir();
   if (!scratch.ok()) return scratch.status();
   const auto merged = std::make_shared<MergedPoint>(*std::move(scratch));
   BackupManifest manifest = ManifestOfPoint(point.manifest);
-  for (BackupManifest::Shard& shard : *manifest.mutable_shards())
-    shard.set_revision(std::max(shard.revision(), min_revision));
   PointMerger merger(repository, point, filter, progress, *merged);
   absl::Status status = merger.SortRows();
   if (status.ok()) status = merger.CountKeys(manifest);

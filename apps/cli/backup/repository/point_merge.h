@@ -17,9 +17,9 @@ namespace troupe {
 // Selects the rows that a command needs, so that the others take no space in TMPDIR. Null selects all.
 using RowFilter = std::function<bool(SystemKind kind, std::string_view key)>;
 
-// Every file is checked before this returns. No revision in the result's manifest is below `min_revision`.
-absl::StatusOr<BackupReader> MergePoint(const Repository& repository, const NamedPoint& point, uint64_t min_revision,
-                                        const RowFilter& filter, ProgressLine& progress);
+// Every file is checked before this returns.
+absl::StatusOr<BackupReader> MergePoint(const Repository& repository, const NamedPoint& point, const RowFilter& filter,
+                                        ProgressLine& progress);
 
 }  // namespace troupe
 

@@ -155,8 +155,10 @@ class PointWriter::ShardFile {
   absl::Status AddSystemRows(std::vector<BackupApi::SystemRow> rows) {
     writer_.progress_.Add(rows.size());
     for (BackupApi::SystemRow& row : rows) {
-      if (IsKeyspaceHead(static_cast<SystemKind>(row.kind), row.key) &&
-          StateOfKeyspace(row.value) == KeyspaceState::kLoading) {
+      const bool is_head = row.version != 0 && IsKeyspaceHead(static_cast<SystemKind>(row.kind), row.key);
+      const KeyspaceState state = is_head ? StateOfKeyspace(row.value) : KeyspaceState::kOpen;
+      if (state == KeyspaceState::kDamaged) return absl::DataLossError("a keyspace is damaged; run `troupe verify`");
+      if (state == KeyspaceState::kLoading) {
         const MutexLock lock(writer_.mutex_);
         writer_.contents_.loading_keyspaces.emplace_back(TagOf(row.key));
       }
@@ -200,12 +202,14 @@ absl::Status PointWriter::WriteShard(const ShardView& view) {
     shard = point_.shards(index);
   }
   ShardFile file(*this, view);
+  bool lacks_notes = previous_ != nullptr && view.held.position.offset == 0;
   if (shard.copied_at() != time_) {
     const RestorePoint::Shard& before = ShardOfBucket(*previous_, shard.first_bucket());
     absl::Status added = file.AddChanges({before.change_offset(), before.change_stamp()});
     // The changes that were added before this error are from the same view, so they agree with the copy.
     if (absl::IsOutOfRange(added)) {
       PlanFullCopy(shard, time_);
+      lacks_notes = true;
     } else if (!added.ok()) {
       return added;
     }
@@ -221,6 +225,7 @@ absl::Status PointWriter::WriteShard(const ShardView& view) {
   }
   const MutexLock lock(mutex_);
   *point_.mutable_shards(index) = std::move(shard);
+  contents_.shards_without_notes += lacks_notes ? 1 : 0;
   return absl::OkStatus();
 }
 
@@ -262,7 +267,7 @@ void PointWriter::Discard() {
   const RestorePoint abandoned = point();
   std::vector<std::string> names;
   for (const RestorePoint::File& file : abandoned.files()) names.push_back(file.name());
-  destination_.Delete(names).IgnoreError();  // the next backup tries again
+  destination_.Delete(names).IgnoreError();  // otherwise they go when they expire
 }
 
 RestorePoint PointWriter::point() const {

@@ -31,6 +31,7 @@ RestorePoint PlanPoint(const std::vector<BackupApi::HeldShard>& views, const Res
 struct PointContents {
   uint64_t changed_rows = 0;
   uint32_t copied_shards = 0;
+  uint32_t shards_without_notes = 0;  // those that were copied because their changes were unknown
   // These count the rows of the copied shards.
   uint64_t keys = 0;
   uint64_t key_bytes = 0;

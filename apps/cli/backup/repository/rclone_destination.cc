@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdlib>
@@ -26,6 +27,8 @@ namespace {
 
 // rclone itself notices a remote that is silent. This limit is for all other ways to hang.
 constexpr absl::Duration kMaxRcloneTime = absl::Hours(1);
+// On some remotes, a write that is cut off leaves half a file.
+constexpr absl::Duration kInterruptedWriteGrace = absl::Seconds(10);
 constexpr absl::Duration kRclonePoll = absl::Milliseconds(5);
 constexpr int kRcloneDirectoryNotFound = 3;
 // Enough for the listing of five million files.
@@ -46,13 +49,13 @@ absl::StatusOr<pid_t> SpawnRclone(std::vector<std::string> arguments, const Rclo
   posix_spawn_file_actions_init(&actions);
   for (size_t fd = 0; fd < streams.size(); ++fd)
     posix_spawn_file_actions_adddup2(&actions, streams[fd].get(), static_cast<int>(fd));
-  // This program blocks SIGINT, which the child would inherit.
+  // This program blocks SIGINT, which the child would inherit. A group of its own keeps Ctrl-C from reaching the child.
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
   sigset_t none;
   sigemptyset(&none);
   posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETPGROUP);
   pid_t child = 0;
   const int error = posix_spawnp(&child, words[0], &actions, &attributes, words.data(), environ);
   posix_spawnattr_destroy(&attributes);
@@ -64,10 +67,11 @@ absl::StatusOr<pid_t> SpawnRclone(std::vector<std::string> arguments, const Rclo
 }
 
 // Returns the exit code.
-absl::StatusOr<int> AwaitRclone(pid_t child, const std::atomic<bool>& interrupted) {
-  const absl::Time deadline = absl::Now() + kMaxRcloneTime;
+absl::StatusOr<int> AwaitRclone(pid_t child, const std::atomic<bool>& interrupted, absl::Duration grace) {
+  absl::Time deadline = absl::Now() + kMaxRcloneTime;
   int status = 0;
-  while (!interrupted && absl::Now() < deadline) {
+  while (absl::Now() < deadline) {
+    if (interrupted) deadline = std::min(deadline, absl::Now() + grace);
     const pid_t ended = waitpid(child, &status, WNOHANG);
     if (ended < 0) return absl::InternalError("cannot wait for rclone: " + std::generic_category().message(errno));
     if (ended == child) return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
@@ -96,13 +100,14 @@ absl::StatusOr<std::string> RcloneDestination::Run(const char* doing, std::vecto
   if (const absl::Status written = file::Write(PathOfStream(streams[0]), input); !written.ok()) {
     return absl::InternalError(absl::StrCat("cannot pass data to rclone: ", written.message()));
   }
+  const absl::Duration grace = arguments.front() == "rcat" ? kInterruptedWriteGrace : absl::ZeroDuration();
   // By default, rclone would retry for many minutes before anybody hears of an error.
   const std::string timeout = absl::FormatDuration(timeout_);
   arguments.insert(arguments.begin(), {"rclone", "--quiet", "--ask-password=false", "--retries=1",
                                        "--low-level-retries=3", "--contimeout=" + timeout, "--timeout=" + timeout});
   const absl::StatusOr<pid_t> child = SpawnRclone(std::move(arguments), streams);
   if (!child.ok()) return child.status();
-  const absl::StatusOr<int> code = AwaitRclone(*child, interrupted_);
+  const absl::StatusOr<int> code = AwaitRclone(*child, interrupted_, grace);
   if (!code.ok()) return code.status();
   const std::string failure = absl::StrCat("cannot ", doing, " ", name(), ": ");
   if (*code != 0) {

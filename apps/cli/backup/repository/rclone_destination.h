@@ -20,7 +20,7 @@ class RcloneDestination final : public Destination {
   RcloneDestination(std::string name, absl::Duration timeout, const std::atomic<bool>& interrupted)
       : Destination(std::move(name)), timeout_(timeout), interrupted_(interrupted) {}
 
-  std::string CanonicalName() const override { return PathOf(""); }
+  std::string UniqueName() const override { return PathOf(""); }
   absl::StatusOr<Sizes> List() override;
   absl::StatusOr<Files> Get(const std::vector<std::string>& names) override;
   absl::Status Put(const std::string& name, std::string_view bytes) override;

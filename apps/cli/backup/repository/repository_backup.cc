@@ -11,7 +11,6 @@
 #include "apps/cli/backup/snapshot_copier.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/signal_trap.h"
-#include "kvstore/keyspace/content_hash.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -19,6 +18,7 @@ namespace {
 
 // A backup with a longer interval does not wait so long after an error.
 constexpr absl::Duration kMaxBackupRetryPause = absl::Minutes(1);
+constexpr absl::Duration kMaxPauseBetweenCopies = absl::Hours(1);
 constexpr absl::Duration kBackupStopGrace = absl::Seconds(20);
 // Listing a repository of many points is slow, so that and the retention get only this share of the time.
 constexpr double kMaintenanceShare = 0.02;
@@ -43,27 +43,31 @@ BackupManifest TotalsOfPoint(const RestorePoint& point, const PointContents& con
 }  // namespace
 
 RepositoryBackup::RepositoryBackup(CommandCall call, const std::string& destination, absl::Duration interval,
-                                   absl::Duration keep)
+                                   std::optional<absl::Duration> keep)
     : call_(call),
       interval_(interval),
-      keep_(keep),
+      uses_rclone_(destination.starts_with(kRclonePrefix)),
       repository_(DestinationOf(call, destination)),
-      repository_id_(ChecksumOf(repository_.destination().CanonicalName()) | 1) {}
+      chain_(repository_, keep) {}
 
-ExitCode RepositoryBackup::Run() { return continuous() ? RunContinuously() : AddPoint(); }
+ExitCode RepositoryBackup::Run() {
+  if (continuous()) return RunContinuously();
+  const ExitCode code = CheckCluster();
+  return code == ExitCode::kDone ? AddPoint() : code;
+}
 
 ExitCode RepositoryBackup::RunContinuously() {
   Console& console = call_.print.console();
   const SignalTrap trap(console, kBackupStopGrace);
   const std::stop_callback on_signal(trap.stop(), [&console] { console.interrupted = true; });
-  while (!console.interrupted) {
-    absl::Time next = absl::Now() + interval_;
-    if (const ExitCode code = AddPoint(); code != ExitCode::kDone) {
-      if (hopeless_) return code;
-      chain_.reset();
-      // A snapshot that fails holds up writes for a moment, so the next one does not follow at once.
-      next = absl::Now() + std::min(interval_, kMaxBackupRetryPause);
-    }
+  for (bool goes_on = false; !console.interrupted;) {
+    const absl::Time began = absl::Now();
+    ExitCode code = goes_on ? ExitCode::kDone : CheckCluster();
+    if (code == ExitCode::kDone) code = AddPoint();
+    if (hopeless_) return code;
+    goes_on = code == ExitCode::kDone;
+    // A snapshot that fails holds up writes for a moment, so the next one does not follow at once.
+    const absl::Time next = goes_on ? began + pause_ : absl::Now() + std::min(interval_, kMaxBackupRetryPause);
     console.ClearProgress();
     console.out.flush();
     while (absl::Now() < next && !console.interrupted)
@@ -73,49 +77,53 @@ ExitCode RepositoryBackup::RunContinuously() {
   return ExitCode::kDone;
 }
 
+ExitCode RepositoryBackup::CheckCluster() {
+  const auto cluster = call_.api.GetStatus(call_.invocation.settings.timeout);
+  if (!cluster.ok()) return call_.print.Failed(cluster.status(), Printer::Effect::kReads);
+  if (std::exchange(cluster_id_, cluster->cluster_id) != cluster->cluster_id) open_ = false;
+  return ExitCode::kDone;
+}
+
 ExitCode RepositoryBackup::AddPoint() {
-  if (!chain_.has_value() || !lock_->held()) {
+  if (!open_ || !lock_->held()) {
     if (const ExitCode code = OpenRepository(); code != ExitCode::kDone) return code;
   }
-  if (!chain_->damage().ok()) {
+  if (!chain_.damage().ok()) {
     call_.print.Note(
-        absl::StrCat("warning: ", Escaped(std::string(chain_->damage().message())), ", so this point copies all data"));
+        absl::StrCat("warning: ", Escaped(std::string(chain_.damage().message())), ", so this point copies all data"));
   }
-  BackupGaps gaps(call_, /*follows_backup=*/!chain_->empty());
+  BackupGaps gaps(call_, /*follows_backup=*/!chain_.empty());
   ExitCode code = gaps.Check();
   if (code == ExitCode::kDone) code = StartTracking();
   if (code == ExitCode::kDone) code = StorePoint(gaps);
+  if (!open_ && !call_.print.interrupted() && chain_.MakeRoom(absl::Now())) {
+    call_.print.Note("deleted the restore points that are older than the new --keep; trying again");
+    code = StorePoint(gaps);
+  }
   if (code == ExitCode::kDone && absl::Now() >= next_maintenance_) Maintain();
   return code;
 }
 
 ExitCode RepositoryBackup::OpenRepository() {
-  const auto cluster = call_.api.GetStatus(call_.invocation.settings.timeout);
-  if (!cluster.ok()) return call_.print.Failed(cluster.status(), Printer::Effect::kReads);
-  cluster_id_ = cluster->cluster_id;
+  open_ = false;
   // A destination that is not ours is left as it is, without even a lock.
-  if (const absl::Status ours = ReadRepository(); !ours.ok()) {
-    // A backup that has never reached its destination must become late too.
-    if (continuous() && !absl::IsFailedPrecondition(ours) && !absl::IsCancelled(ours)) StartTracking();
-    return RepositoryFailed(ours);
-  }
-  if (const absl::Status locked = Lock(); !locked.ok()) {
-    if (call_.print.interrupted() || absl::IsAborted(locked) || absl::IsInternal(locked))
-      return RepositoryFailed(locked);
-    return call_.print.Failed(locked, Printer::Effect::kReads);
+  absl::Status status = chain_.CheckOwner(cluster_id_);
+  if (status.ok()) {
+    status = Lock();
+    const bool is_of_cluster = !status.ok() && !absl::IsAborted(status) && !absl::IsInternal(status);
+    if (is_of_cluster && !call_.print.interrupted()) return call_.print.Failed(status, Printer::Effect::kReads);
   }
   // The previous holder of the lock may have added points meanwhile.
-  absl::Status status = ReadRepository();
-  if (status.ok()) status = chain_->Load();
-  if (status.ok() && lock_->held()) status = chain_->DeleteUnfinished();
+  if (status.ok()) status = chain_.CheckOwner(cluster_id_);
+  if (status.ok()) status = chain_.Load();
+  if (status.ok()) status = chain_.DeleteUnfinished(absl::Now());
+  // A backup that has never reached its destination must become late too.
+  if (continuous() && (absl::IsInternal(status) || absl::IsDataLoss(status))) {
+    call_.api.backup().TrackBackup({tracked_id(), interval_}, call_.invocation.settings.timeout).IgnoreError();
+  }
+  open_ = status.ok();
   next_maintenance_ = absl::InfinitePast();
   return status.ok() ? ExitCode::kDone : RepositoryFailed(status);
-}
-
-absl::Status RepositoryBackup::ReadRepository() {
-  chain_.emplace(repository_, keep_);
-  const absl::Status listed = repository_.List();
-  return listed.ok() ? chain_->CheckOwner(cluster_id_) : listed;
 }
 
 absl::Status RepositoryBackup::Lock() {
@@ -124,7 +132,7 @@ absl::Status RepositoryBackup::Lock() {
   lock_.emplace(call_);
   bool announced = false;
   return Patience(call_, progress_).Try([&] {
-    absl::Status locked = lock_->TryAcquire(repository_.destination(), repository_id_);
+    absl::Status locked = lock_->TryAcquire(repository_.destination(), chain_.repository_id());
     if (absl::IsAborted(locked) && !std::exchange(announced, true))
       call_.print.Note("waiting: " + Escaped(std::string(locked.message())));
     // A cluster with full disks needs its backup most. Points are right even if two backups store them.
@@ -133,14 +141,12 @@ absl::Status RepositoryBackup::Lock() {
 }
 
 ExitCode RepositoryBackup::StartTracking() {
-  const absl::Status started =
-      call_.api.backup().TrackBackup({repository_id_, interval_}, call_.invocation.settings.timeout);
+  tracking_ = call_.api.backup().TrackBackup({tracked_id(), interval_}, call_.invocation.settings.timeout);
   // After any other error, as below cluster version 16, the shards that note no changes are copied in full.
-  if (!absl::IsAlreadyExists(started)) return ExitCode::kDone;
+  if (!absl::IsAlreadyExists(tracking_)) return ExitCode::kDone;
   return call_.print.Error(
-      "the cluster has a continuous backup to another repository; stop that one and run `troupe backup forget`, or "
-      "copy "
-      "its repository if you need two",
+      "the cluster has a continuous backup to another repository; stop that one and run `troupe backup forget`, "
+      "or copy its repository if you need two",
       ExitCode::kRefused);
 }
 
@@ -153,8 +159,9 @@ ExitCode RepositoryBackup::StorePoint(BackupGaps& gaps) {
     taken = absl::Now();
     views = snapshot;
     if (writer.has_value()) writer->Discard();
-    writer.emplace(repository_.destination(), PlanPoint(views, chain_->previous(), chain_->NextTime(taken), keep_),
-                   chain_->previous(), progress_);
+    writer.emplace(repository_.destination(),
+                   PlanPoint(views, chain_.previous(), chain_.NextTime(taken), chain_.keep()), chain_.previous(),
+                   progress_);
     progress_.Count("row", "rows");
   };
   absl::Status status = copier.Run(begin, [&](const ShardView& view) { return writer->WriteShard(view); });
@@ -165,23 +172,25 @@ ExitCode RepositoryBackup::StorePoint(BackupGaps& gaps) {
   // A client follows its cluster to the one that was restored from it.
   if (code == ExitCode::kDone && point.cluster_id() != cluster_id_)
     code = call_.print.Error("another cluster has answered meanwhile", ExitCode::kRefused);
-  // Another backup may have deleted the point's files, as those of an interrupted one.
-  if (code == ExitCode::kDone && lock_->holds_lease() && !lock_->held())
-    code = call_.print.Error("the repository's lock was lost; run the backup again", ExitCode::kUnavailable);
   if (code != ExitCode::kDone) {
+    if (absl::IsInternal(status)) open_ = false;
     if (writer.has_value()) writer->Discard();
     return code;
   }
 
   point.set_incomplete(!gaps.empty());
   // After an error the manifest may be there all the same, so the files stay.
-  if (const absl::Status committed = chain_->Commit(point); !committed.ok()) return copier.Failed(committed);
+  if (const absl::Status committed = chain_.Commit(point, absl::Now()); !committed.ok()) {
+    open_ = false;
+    return copier.Failed(committed);
+  }
   // If this fails, the shards keep their notes for longer, and the status lags by a point.
   call_.api.backup()
-      .TrackBackup({repository_id_, interval_, std::move(views), std::max(absl::Now() - taken, absl::ZeroDuration())},
+      .TrackBackup({tracked_id(), interval_, std::move(views), std::max(absl::Now() - taken, absl::ZeroDuration())},
                    call_.invocation.settings.timeout)
       .IgnoreError();
   Report(point, writer->contents());
+  if (continuous()) SpaceOutCopies(writer->contents().shards_without_notes);
   return ExitCode::kDone;
 }
 
@@ -222,12 +231,22 @@ void RepositoryBackup::Report(const RestorePoint& point, const PointContents& co
 // The point is stored, so an error here is only a warning.
 void RepositoryBackup::Maintain() {
   const absl::Time began = absl::Now();
-  absl::Status status = continuous() ? chain_->Recheck() : absl::OkStatus();
+  absl::Status status = continuous() ? chain_.Recheck() : absl::OkStatus();
   // If the newest point is not whole, the expired ones may be all that is left.
-  if (status.ok() && chain_->damage().ok()) status = chain_->DeleteExpired();
+  if (status.ok() && chain_.damage().ok()) status = chain_.DeleteExpired();
   if (!status.ok() && !call_.print.interrupted())
     call_.print.Note("warning: expired restore points were not deleted: " + Escaped(std::string(status.message())));
   next_maintenance_ = began + (absl::Now() - began) / kMaintenanceShare;
+}
+
+void RepositoryBackup::SpaceOutCopies(uint32_t shards_without_notes) {
+  pause_ = shards_without_notes == 0 ? interval_ : std::max(interval_, std::min(2 * pause_, kMaxPauseBetweenCopies));
+  if (shards_without_notes == 0) return;
+  call_.print.Note(absl::StrCat("warning: copied ", Counted(shards_without_notes, "shard", "shards"),
+                                " in full, for lack of change notes: ",
+                                tracking_.ok() ? "they had grown too large, or a disk needed their space"
+                                               : Escaped(std::string(tracking_.message())),
+                                "; the next point follows in ", DurationText(pause_)));
 }
 
 ExitCode RepositoryBackup::RepositoryFailed(const absl::Status& error) {

@@ -1,8 +1,8 @@
 // Adds restore points to a repository: one, or one after each interval until a signal comes.
 //
 // For each point, it makes the shards note their changes, takes a snapshot, stores what has changed, commits the point,
-// and tells the shards of it. After any error, it forgets what it knew of the repository, and reads that again. So a
-// backup that has failed is in the same state as one that was killed and started again.
+// and tells the shards of it. After an error of the repository, it lists that again. So a backup that has failed goes
+// on as one that was killed and started again.
 #ifndef TROUPE_APPS_CLI_BACKUP_REPOSITORY_REPOSITORY_BACKUP_H_
 #define TROUPE_APPS_CLI_BACKUP_REPOSITORY_REPOSITORY_BACKUP_H_
 
@@ -25,7 +25,8 @@ namespace troupe {
 class RepositoryBackup {
  public:
   // `interval` is zero for a single point.
-  RepositoryBackup(CommandCall call, const std::string& destination, absl::Duration interval, absl::Duration keep);
+  RepositoryBackup(CommandCall call, const std::string& destination, absl::Duration interval,
+                   std::optional<absl::Duration> keep);
 
   ExitCode Run();
 
@@ -33,8 +34,8 @@ class RepositoryBackup {
   // The steps that return an ExitCode have printed their error.
   ExitCode RunContinuously();
   ExitCode AddPoint();
+  ExitCode CheckCluster();
   ExitCode OpenRepository();
-  absl::Status ReadRepository();
   absl::Status Lock();
   ExitCode StartTracking();
   ExitCode StorePoint(BackupGaps& gaps);
@@ -42,23 +43,28 @@ class RepositoryBackup {
   absl::Status Describe(RestorePoint& point);
   void Report(const RestorePoint& point, const PointContents& contents);
   void Maintain();
+  // Without notes, each point copies the data again, and at a short interval that would soon fill the repository.
+  void SpaceOutCopies(uint32_t shards_without_notes);
 
   bool continuous() const { return interval_ != absl::ZeroDuration(); }
+  // Backups that use different kinds of lock do not wait for each other, so the cluster must tell them apart.
+  uint64_t tracked_id() const { return chain_.repository_id() ^ (uses_rclone_ ? 2 : 0); }
   // Prints an error of the repository.
   ExitCode RepositoryFailed(const absl::Status& error);
 
   const CommandCall call_;
   const absl::Duration interval_;
-  const absl::Duration keep_;
+  const bool uses_rclone_;
   Repository repository_;
-  const uint64_t repository_id_;
+  PointChain chain_;
   ProgressLine progress_{call_.print.console(), "backed up"};
   std::optional<RepositoryLock> lock_;
-  // These three are known while the repository is open.
-  std::optional<PointChain> chain_;
   std::string cluster_id_;
+  bool open_ = false;  // whether `chain_` is as the repository is, and that belongs to `cluster_id_`
   absl::Time next_maintenance_;
-  bool hopeless_ = false;  // whether an error has occurred that no further attempt can mend
+  absl::Status tracking_;             // why the shards could not be made to note their changes
+  absl::Duration pause_ = interval_;  // from the start of a point to that of the next
+  bool hopeless_ = false;             // whether an error has occurred that no further attempt can mend
 };
 
 }  // namespace troupe

@@ -34,7 +34,7 @@ absl::Status RepositoryLock::TryAcquire(Destination& destination, uint64_t repos
     keeper_.emplace(call_.coordination->leases(), *lease);
   }
   const absl::StatusOr<LockApi::Attempt> attempt =
-      call_.coordination->locks().TryLock("troupe-backup/" + HashText(repository_id), keeper_->id(), "", timeout);
+      call_.coordination->locks().TryLock(kRepositoryLockPrefix + HashText(repository_id), keeper_->id(), "", timeout);
   if (!attempt.ok()) return attempt.status();
   // An earlier attempt, whose reply was lost, may have acquired it.
   holds_lease_ = attempt->holder.lease == keeper_->id();

@@ -15,6 +15,9 @@
 
 namespace troupe {
 
+// The keys of the locks in the cluster begin so.
+inline constexpr char kRepositoryLockPrefix[] = "troupe-backup/";
+
 class RepositoryLock {
  public:
   explicit RepositoryLock(CommandCall call) : call_(call) {}

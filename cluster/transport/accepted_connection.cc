@@ -1,10 +1,9 @@
 #include "cluster/transport/accepted_connection.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include "cluster/tls/tls_stream.h"
+#include "cluster/transport/ip_address.h"
 
 namespace troupe {
 namespace {
@@ -13,13 +12,7 @@ std::string AddressOf(int fd) {
   sockaddr_storage peer{};
   socklen_t size = sizeof peer;
   if (getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return "";
-  char text[INET6_ADDRSTRLEN] = "";
-  if (peer.ss_family == AF_INET) {
-    inet_ntop(AF_INET, &reinterpret_cast<const sockaddr_in&>(peer).sin_addr, text, sizeof text);
-  } else if (peer.ss_family == AF_INET6) {
-    inet_ntop(AF_INET6, &reinterpret_cast<const sockaddr_in6&>(peer).sin6_addr, text, sizeof text);
-  }
-  return text;
+  return IpAddressOf(peer);
 }
 
 }  // namespace

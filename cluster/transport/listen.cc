@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/transport/ip_address.h"
 #include "cluster/transport/resolve.h"
 
 namespace troupe {
@@ -24,6 +25,9 @@ int ListenAtOne(SocketAddress address, in_port_t port) {
   const int on = 1;
   // Connections of a node that has just ended must not keep its successor from the port.
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  // [::] takes both families, whatever the machine's net.ipv6.bindv6only says.
+  const int off = 0;
+  if (address.storage.ss_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
   // The port is at one place in addresses of both families.
   if (port != 0) reinterpret_cast<sockaddr_in&>(address.storage).sin_port = port;
   if (bind(fd, reinterpret_cast<sockaddr*>(&address.storage), address.size) == 0 && listen(fd, kBacklog) == 0)
@@ -33,6 +37,8 @@ int ListenAtOne(SocketAddress address, in_port_t port) {
   errno = error;
   return -1;
 }
+
+bool LacksAddress(int error) { return error == EADDRNOTAVAIL || error == EAFNOSUPPORT; }
 
 in_port_t PortOf(int fd) {
   sockaddr_storage bound{};
@@ -59,11 +65,15 @@ absl::StatusOr<ListeningSockets> ListenAt(const std::string& host_port) {
     }
     error = errno;
     // A machine without IPv6 may still have a name for it.
-    if (error == EADDRNOTAVAIL || error == EAFNOSUPPORT) continue;
+    if (LacksAddress(error)) continue;
     for (const int taken : std::exchange(sockets, {})) close(taken);
     break;
   }
   if (sockets.empty()) {
+    // All interfaces of a machine without IPv6 are those of IPv4.
+    if (LacksAddress(error) && IpAddressOf(addresses->front().storage) == "::") {
+      return ListenAt("0.0.0.0" + host_port.substr(host_port.rfind(':')));
+    }
     return absl::UnavailableError(absl::StrCat("cannot listen at ", host_port, ": ", std::strerror(error)));
   }
   const uint16_t port = ntohs(PortOf(sockets.front()));

@@ -19,7 +19,8 @@ Identity and membership
   --name=NAME                 unique node name, of 1 to 63 characters from a-z 0-9 - _ .
                               (default n1)
   --listen=HOST:PORT          address for clients and other nodes; the host 0.0.0.0 means all
-                              interfaces; beyond loopback it needs TLS (default 127.0.0.1:7101)
+                              interfaces, and [::] the same with IPv6 too; beyond loopback it needs
+                              TLS (default 127.0.0.1:7101)
   --advertise=HOST:PORT       address that others connect to (default: that of --listen, with this
                               machine's hostname in place of 0.0.0.0)
   --join=HOST:PORT,...        up to 16 nodes of the cluster to join; without this flag, a node that

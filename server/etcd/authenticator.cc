@@ -20,10 +20,7 @@ absl::Status UserHasNoPassword() {
 // credentials between `user add root` and `user grant-role root root`, so the user's missing roles must not count yet.
 bool ActsAsAnonymousWhileOpen(const AuthUser& user) { return user.etcd.limited && user.keyspace == kDefaultKeyspace; }
 
-// A port that listens on [::] sees IPv4 callers under mapped addresses.
-bool IsOnLoopback(const RemotePeer& peer) {
-  return peer.address == "::1" || peer.address.starts_with("127.") || peer.address.starts_with("::ffff:127.");
-}
+bool IsOnLoopback(const RemotePeer& peer) { return peer.address == "::1" || peer.address.starts_with("127."); }
 
 constexpr char kOnlyLoopback[] =
     "until authentication is enabled, etcd's port serves only callers on loopback; run `etcdctl auth enable` on a "

@@ -68,7 +68,8 @@ absl::Status CheckCanListen(const std::string& host_port) {
   }
   std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> addresses(found, freeaddrinfo);
   int fd = socket(addresses->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return Explain(errno, host_port);
+  // Without IPv6, the listener itself finds out whether IPv4 will do.
+  if (fd < 0) return errno == EAFNOSUPPORT ? absl::OkStatus() : Explain(errno, host_port);
   // gRPC does the same: connections of a node that has just ended must not keep its successor from the port.
   const int on = 1;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));

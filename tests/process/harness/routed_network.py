@@ -19,6 +19,12 @@ def ip(command, inside=()):
     subprocess.run([*inside, "/usr/sbin/ip", *command.split()], check=True)
 
 
+def with_hosts_file(inside, path, lines):
+    """Extends a host's command prefix, so that its programs find these lines in /etc/hosts. Writes them to `path`."""
+    path.write_text("127.0.0.1 localhost\n" + lines)
+    return [*inside, "unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(path)]
+
+
 class Network:
     """Lasts as long as the test case. The test itself reaches every host, whatever is dropped between them."""
 

@@ -7,6 +7,7 @@ import pathlib
 import re
 import shlex
 import subprocess
+import sys
 import unittest
 
 import claims
@@ -37,9 +38,7 @@ class HostsCase(node.NodeTest):
         return str(node.wait_until(f"status at {endpoint} says: {text}", matching))
 
     def with_hosts_file(self, host: list[str], name: str, lines: str) -> list[str]:
-        path = pathlib.Path(self.directory, name + ".hosts")
-        path.write_text("127.0.0.1 localhost\n" + lines)
-        return [*host, "unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', str(path)]
+        return routed_network.with_hosts_file(host, pathlib.Path(self.directory, name + ".hosts"), lines)
 
 
 class OpenListenTest(HostsCase):
@@ -97,6 +96,45 @@ class OpenListenTest(HostsCase):
         done = self.execute(*self.network.add_host(1), node.NODE, "--listen=0.0.0.0:7101", "--join=10.0.1.2:7102")
         self.assertEqual(done.returncode, USAGE, done.stdout)
         self.assertNotIn("init", done.stdout)
+
+
+# Runs a program as on a kernel without IPv6. The seccomp filter fails socket(AF_INET6, ...) with EAFNOSUPPORT.
+WITHOUT_IPV6 = """
+import ctypes, errno, os, platform, socket, struct, sys
+LOAD, SKIP_UNLESS, RETURN, ERRNO, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000
+socket_call = {"x86_64": 41, "aarch64": 198}[platform.machine()]
+steps = [(LOAD, 0, 0, 0), (SKIP_UNLESS, 0, 3, socket_call), (LOAD, 0, 0, 16), (SKIP_UNLESS, 0, 1, socket.AF_INET6),
+         (RETURN, 0, 0, ERRNO | errno.EAFNOSUPPORT), (RETURN, 0, 0, ALLOW)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+PR_SET_SECCOMP, FILTER = 22, 2
+assert ctypes.CDLL(None).prctl(PR_SET_SECCOMP, FILTER, struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
+os.execvp(sys.argv[1], sys.argv[1:])
+"""
+
+
+class BothFamiliesTest(HostsCase):
+    PORTS = (7101, 7401, 2379)
+
+    def start_on_all_interfaces(self, host: list[str]) -> node.Node:
+        return self.start_node("--shards=1", "--advertise=10.0.1.2:7101", "--metrics-listen=[::]:7401",
+                               "--etcd-listen=[::]:2379", listen="[::]:7101", tracer=host)
+
+    def assert_accepts(self, host: list[str], address: str) -> None:
+        connect = f"import socket; [socket.create_connection(('{address}', port)) for port in {self.PORTS}]"
+        done = self.execute(*host, sys.executable, "-c", connect)
+        self.assertEqual(done.returncode, 0, done.stdout)
+
+    def test_every_port_takes_both_families_whatever_the_machine_prefers(self) -> None:
+        host = self.network.add_host(1)
+        subprocess.run([*host, "sh", "-c", "echo 1 >/proc/sys/net/ipv6/bindv6only"], check=True)
+        self.start_on_all_interfaces(host)
+        self.assert_accepts(host, "::1")
+        self.assert_accepts([], "10.0.1.2")
+
+    def test_a_machine_without_ipv6_gets_ipv4(self) -> None:
+        n1 = self.start_on_all_interfaces([*self.network.add_host(1), sys.executable, "-c", WITHOUT_IPV6])
+        self.assertEqual(n1.address, "0.0.0.0:7101")
+        self.assert_accepts([], "10.0.1.2")
 
 
 class LoopbackByMistakeTest(HostsCase):

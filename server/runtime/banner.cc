@@ -2,8 +2,8 @@
 
 #include <unistd.h>
 
-#include <iostream>
 #include <map>
+#include <sstream>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -17,9 +17,8 @@ namespace {
 
 // Where a client on this machine reaches what listens there: 0.0.0.0 is no address to call.
 std::string CallAt(const std::string& listening) {
-  const std::string port = listening.substr(listening.rfind(':'));
-  if (listening.starts_with("0.0.0.0:")) return "127.0.0.1" + port;
-  return listening.starts_with("[::]:") ? "[::1]" + port : listening;
+  const bool everywhere = listening.starts_with("0.0.0.0:") || listening.starts_with("[::]:");
+  return everywhere ? "127.0.0.1" + listening.substr(listening.rfind(':')) : listening;
 }
 
 std::string ShardsLine(const NodeConfig& config, size_t replicas) {
@@ -64,21 +63,21 @@ std::string ExampleCommand(const NodeConfig& config, const std::string& listenin
 
 }  // namespace
 
-void PrintStartupNotes(const NodeConfig& config, const NodeRuntime& runtime) {
+std::string StartupNotes(const NodeConfig& config, const NodeRuntime& runtime) {
   const NodeFiles& files = runtime.files();
   const std::string prefix = absl::StrCat("troupe-node ", kProductVersion, ": ");
+  std::ostringstream notes;
   if (!files.set_aside.empty()) {
-    std::cout << prefix << config.name << " reinitializes and gets its data from the other nodes\n  its old data is in "
-              << Harmless(files.set_aside) << ": delete that once troupe status is healthy\n";
+    notes << prefix << config.name << " reinitializes and gets its data from the other nodes\n  its old data is in "
+          << Harmless(files.set_aside) << ": delete that once troupe status is healthy\n";
   } else if (config.replace_copy && !files.directory->founded()) {
-    std::cout << prefix << "the data of " << config.name
-              << " need not be replaced, so --reinitialize changes nothing\n";
+    notes << prefix << "the data of " << config.name << " need not be replaced, so --reinitialize changes nothing\n";
   }
-  if (runtime.first_join()) std::cout << prefix << config.name << " is waiting to join the cluster\n";
-  std::cout.flush();
+  if (runtime.first_join()) notes << prefix << config.name << " is waiting to join the cluster\n";
+  return notes.str();
 }
 
-void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app) {
+std::string Banner(const NodeConfig& config, NodeRuntime& runtime, const App& app) {
   const DataDir& directory = *runtime.files().directory;
   const NodeIdentity self = runtime.node().identity();
   const std::map<ShardId, Copy> stored = runtime.files().disk->disk().logs.Copies();
@@ -88,18 +87,18 @@ void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app)
   const char* scheme = TlsModeOf(config) == TlsMode::kOff && config.http_tls_cert.empty() ? "http" : "https";
   const char* how = !directory.founded() ? "" : directory.founder() ? "  (bootstrapped now)" : "  (joined now)";
   const std::string actors = AppActorNames(app);
-  std::cout << "troupe-node " << kProductVersion << "\n"
-            << "  node     " << self.name << "  (" << self.id << ", generation " << self.generation << ")\n"
-            << "  cluster  " << self.cluster_id << how << "\n"
-            << "  data     " << Harmless(directory.path()) << "  (format " << directory.format() << ")\n"
-            << "  shards   " << ShardsLine(config, replicas) << "\n"
-            << (actors.empty() ? "" : absl::StrCat("  actors   ", actors, "\n")) << "  gRPC     " << address
-            << (self.address == address ? "" : absl::StrCat("  (other nodes call ", self.address, ")")) << "\n"
-            << "  console  " << (http.empty() ? "off" : absl::StrCat(scheme, "://", http, "/")) << "\n"
-            << EtcdLine(runtime.etcd_address()) << ProductionLines(config, runtime) << WarningLines(config, runtime)
-            << "  try      " << ExampleCommand(config, address, self.address) << "\n"
-            << "ready\n"
-            << std::flush;
+  std::ostringstream banner;
+  banner << "troupe-node " << kProductVersion << "\n"
+         << "  node     " << self.name << "  (" << self.id << ", generation " << self.generation << ")\n"
+         << "  cluster  " << self.cluster_id << how << "\n"
+         << "  data     " << Harmless(directory.path()) << "  (format " << directory.format() << ")\n"
+         << "  shards   " << ShardsLine(config, replicas) << "\n"
+         << (actors.empty() ? "" : absl::StrCat("  actors   ", actors, "\n")) << "  gRPC     " << address
+         << (self.address == address ? "" : absl::StrCat("  (other nodes call ", self.address, ")")) << "\n"
+         << "  console  " << (http.empty() ? "off" : absl::StrCat(scheme, "://", http, "/")) << "\n"
+         << EtcdLine(runtime.etcd_address()) << ProductionLines(config, runtime) << WarningLines(config, runtime)
+         << "  try      " << ExampleCommand(config, address, self.address) << "\n";
+  return banner.str();
 }
 
 }  // namespace troupe

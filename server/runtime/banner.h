@@ -2,6 +2,8 @@
 #ifndef TROUPE_SERVER_RUNTIME_BANNER_H_
 #define TROUPE_SERVER_RUNTIME_BANNER_H_
 
+#include <string>
+
 #include "cluster/app/app.h"
 #include "server/config/node_config.h"
 #include "server/runtime/node_runtime.h"
@@ -9,9 +11,9 @@
 namespace troupe {
 
 // For a runtime that is open, before it waits for its cluster.
-void PrintStartupNotes(const NodeConfig& config, const NodeRuntime& runtime);
-// For a runtime that serves. The last line is "ready".
-void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app);
+std::string StartupNotes(const NodeConfig& config, const NodeRuntime& runtime);
+// For a runtime that serves.
+std::string Banner(const NodeConfig& config, NodeRuntime& runtime, const App& app);
 
 }  // namespace troupe
 

@@ -120,6 +120,13 @@ std::string NodeLog::AsRecord(const std::string& message) const {
                 {.json = true, .node = form_.node});
 }
 
+std::string NodeLog::AsOutput(const std::string& lines) const {
+  MutexLock lock(mutex_);
+  if (!form_.json || lines.empty()) return lines;
+  return LineOf({.time = absl::Now(), .message = std::string(absl::StripSuffix(lines, "\n"))},
+                {.json = true, .node = form_.node});
+}
+
 std::string NodeLog::LineOf(const Record& record, const Form& form) {
   if (!form.json) return record.text;
   static constexpr const char* kLevels[] = {"info", "warning", "error", "fatal"};

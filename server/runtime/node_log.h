@@ -39,6 +39,8 @@ class NodeLog final : public google::LogSink {
   void NameActors(std::function<std::string(uint64_t)> name);
   // A message that goes to stderr past this log, in the form of the log.
   std::string AsRecord(const std::string& message) const;
+  // The same for lines that go to stdout. As text, they stay as they are.
+  std::string AsOutput(const std::string& lines) const;
 
   // Waits until all that was logged is written. Returns false after the timeout.
   bool Flush(Duration timeout);

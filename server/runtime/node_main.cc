@@ -11,10 +11,12 @@
 #include <iostream>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/mutex.h"
@@ -52,6 +54,19 @@ int Fail(const absl::Status& status, int exit_code) {
   return exit_code;
 }
 
+void Print(const std::string& lines) { std::cout << Log().AsOutput(lines) << std::flush; }
+
+// An error in the settings leaves no settings to go by, but whoever collects the log expects JSON all the same.
+int FailUsage(const absl::Status& status, const std::vector<std::string>& args) {
+  constexpr std::string_view kFlag = "--log-format=";
+  std::string format = ProcessEnvironment("TROUPE_LOG_FORMAT").value_or("");
+  for (const std::string& arg : args) {
+    if (arg.starts_with(kFlag)) format = arg.substr(kFlag.size());
+  }
+  if (absl::EqualsIgnoreCase(format, "json")) Log().UseJson(/*node=*/"");
+  return Fail(status, kExitUsage);
+}
+
 // Ends the process as it is, once the log is written or nobody reads it.
 [[noreturn]] void Exit(int code) {
   std::cout.flush();
@@ -66,8 +81,8 @@ void StartLogging(const std::string& level, const std::string& format, const std
   google::InitGoogleLogging("troupe-node");
   Log().TakeOver();
   if (format == "json") Log().UseJson(node);
-  // gRPC's own log would only repeat this program's errors.
-  setenv("GRPC_VERBOSITY", level == "debug" ? "ERROR" : "NONE", /*overwrite=*/0);
+  // gRPC's own log would only repeat this program's errors, and it is never JSON.
+  setenv("GRPC_VERBOSITY", level == "debug" && format != "json" ? "ERROR" : "NONE", /*overwrite=*/0);
 }
 
 // Each connection costs a descriptor.
@@ -80,9 +95,11 @@ void AllowManyConnections() {
 
 // Ends the process after that time, even if something hangs: a disk, say. What is on the disk is whole at any moment.
 void ExitInAnyCase(Duration timeout) {
+  // A signal handler must not allocate or lock.
+  static const std::string& reason =
+      *new std::string(Log().AsRecord("error: the node did not stop in time, so it exits now\n"));
   signal(SIGALRM, [](int) {
-    constexpr char kReason[] = "error: the node did not stop in time, so it exits now\n";
-    std::ignore = write(STDERR_FILENO, kReason, sizeof kReason - 1);
+    std::ignore = write(STDERR_FILENO, reason.data(), reason.size());
     _exit(kExitFailed);
   });
   const itimerval timer = {.it_interval = {}, .it_value = absl::ToTimeval(timeout)};
@@ -134,7 +151,7 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   if (const absl::Status opened = runtime.Open(parsed, app); !opened.ok()) {
     return Fail(opened, NeedsInit(opened) ? kExitUsage : kExitFailed);
   }
-  PrintStartupNotes(config, runtime);
+  Print(StartupNotes(config, runtime));
   Log().NameActors([&system = runtime.node().system()](uint64_t id) {
     const std::shared_ptr<LocalCell> actor = system.Find(ActorId{id});
     return actor == nullptr ? "" : actor->label();
@@ -146,7 +163,8 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   stop.Defer();
   if (started.ok()) started = runtime.Serve();
   if (!started.ok()) ExitOnFatal(started);
-  PrintBanner(config, runtime, app);
+  Print(Banner(config, runtime, app));
+  Print("ready\n");
   notifier.Ready(absl::StrCat("node ", config.name, " serves at ", runtime.address()));
 
   const char* signal = stop.Await([&] {
@@ -173,11 +191,12 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
 }
 
 int RunInit(const NodeConfig& config) {
+  if (config.log_format == "json") Log().UseJson(config.name);
   const absl::StatusOr<std::string> cluster = InitCluster(config);
   if (!cluster.ok())
     return Fail(cluster.status(), absl::IsInvalidArgument(cluster.status()) ? kExitUsage : kExitFailed);
-  std::cout << "created cluster " << *cluster << " in " << Harmless(config.data_dir) << "\n  start node " << config.name
-            << " with the same flags, without init\n";
+  Print(absl::StrCat("created cluster ", *cluster, " in ", Harmless(config.data_dir), "\n  start node ", config.name,
+                     " with the same flags, without init\n"));
   return 0;
 }
 
@@ -196,10 +215,11 @@ int NodeMain(int argc, char** argv, App app, NodeOptions options) {
   const bool init = argc > 1 && argv[1] == std::string("init");
   // Taken before the flags overwrite their defaults.
   const std::string help = ProgramHelp(argv[0], app);
-  const absl::StatusOr<std::vector<std::string>> args = TakeAppFlags(app, {argv + (init ? 2 : 1), argv + argc});
-  if (!args.ok()) return Fail(args.status(), kExitUsage);
+  const std::vector<std::string> all_args(argv + (init ? 2 : 1), argv + argc);
+  const absl::StatusOr<std::vector<std::string>> args = TakeAppFlags(app, all_args);
+  if (!args.ok()) return FailUsage(args.status(), all_args);
   const absl::StatusOr<ParsedConfig> parsed = ParseNodeConfig(*args, ProcessEnvironment, ReadWholeFile);
-  if (!parsed.ok()) return Fail(parsed.status(), kExitUsage);
+  if (!parsed.ok()) return FailUsage(parsed.status(), *args);
   switch (parsed->action) {
     case ParsedConfig::Action::kHelp:
       std::cout << help;

@@ -294,8 +294,12 @@ class Node:
         """In bytes."""
         return int(re.search(r"VmHWM:\s+(\d+) kB", read_text(f"/proc/{self.pid}/status"))[1]) << 10
 
-    def output(self):
-        return read_text(self._output)
+    def output(self, raw=False):
+        """What the node wrote to standard output since its last start. Of JSON records, only the messages."""
+        text = read_text(self._output)
+        if raw or not text.startswith("{"):
+            return text
+        return "".join(json.loads(line)["message"] + "\n" for line in text.split("\n")[:-1])
 
     def log(self):
         """What the node wrote to standard error since the first start."""

@@ -324,6 +324,14 @@ class DoorTest(node.NodeTest):
         self.assertEqual({record["node"] for record in records}, {"n1"})
         self.assertIn("stopped", [record["message"] for record in records])
         self.assertIn("membership", [record.get("actor") for record in records])
+        banner, ready = (json.loads(line) for line in n1.output(raw=True).splitlines())
+        self.assertIn(n1.address, banner["message"])
+        self.assertEqual((ready["level"], ready["node"], ready["message"]), ("info", "n1", "ready"))
+
+    def test_a_log_for_programs_also_has_an_error_in_the_settings_as_an_object(self):
+        n1 = self.start_node("--log-format=json", "--no-such-flag", await_ready=False)
+        self.assertEqual(n1.wait(), 2)
+        self.assertIn("--no-such-flag", json.loads(n1.log())["message"])
 
 
 class ClusterTest(node.NodeTest):

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "kvstore/admin/placement_remedies.h"
 #include "kvstore/placement/standby_planner.h"
 
@@ -91,6 +92,24 @@ void AssessMapGroup(const PlacementSnapshot& snapshot, ReplicationHealth& health
   if (KnownMembers(*group).size() < wanted) health.nodes_may_fail = std::min(health.nodes_may_fail, counts.MayFail());
 }
 
+// All nodes are alive then, so nothing else would tell why no election succeeds.
+std::optional<Problem> LostReplicasProblem(const PlacementSnapshot& snapshot) {
+  std::set<std::string> nodes;
+  std::vector<ShardId> shards;
+  for (const auto& [shard, state] : snapshot.shards) {
+    std::set<std::string> replaced = ReplacedMembersOf(snapshot, shard);
+    if (state.has_value() || replaced.empty()) continue;
+    nodes.merge(replaced);
+    shards.push_back(shard);
+  }
+  if (shards.empty()) return std::nullopt;
+  return Problem{.summary = absl::StrCat(
+                     "the replicas on ", absl::StrJoin(nodes, ", "), " are lost with ",
+                     nodes.size() == 1 ? "its previous data directory" : "their previous data directories", ", and ",
+                     shards.size(), " of ", snapshot.shards.size(), " shards have no quorum without them"),
+                 .remedy = NoLeaderRemedy(snapshot, shards.front())};
+}
+
 }  // namespace
 
 ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
@@ -121,6 +140,7 @@ ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
 
 std::vector<Problem> PlacementOutages(const PlacementSnapshot& snapshot) {
   std::vector<Problem> problems;
+  if (std::optional<Problem> lost = LostReplicasProblem(snapshot)) problems.push_back(*std::move(lost));
   if (snapshot.conditions.mass_failure) {
     problems.push_back({.summary = "so many nodes are down that their replicas are not replaced automatically",
                         .remedy = MassFailureRemedy(snapshot)});

@@ -27,7 +27,7 @@ struct ReplicationHealth {
 
 ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot);
 
-// A mass failure, and a map group without a leader.
+// Replicas that are lost with their data directories, a mass failure, and a map group without a leader.
 std::vector<Problem> PlacementOutages(const PlacementSnapshot& snapshot);
 
 // Nothing if no group is under-replicated.

@@ -12,6 +12,8 @@ namespace troupe {
 namespace {
 
 constexpr char kAwaitMoves[] = "run `troupe rebalance` to see the moves, and wait for the replicas to catch up";
+constexpr char kOrRecover[] =
+    "; if the quorum is lost for good, stop the survivors and run `troupe-node recover DIR...`";
 
 // What it takes to do without a node.
 enum class Removal { kNoReplicas, kNeedsQuorum, kUnderWay, kNeedsNewNode, kPossible };
@@ -43,6 +45,16 @@ std::set<std::string> DownHolders(const PlacementSnapshot& snapshot) {
   }
   for (const PlacementSnapshot::Joining& node : snapshot.joining) names.erase(node.name);
   return names;
+}
+
+// Whether another data directory runs under the node's name.
+bool IsReplaced(const PlacementSnapshot& snapshot, const ClusterMap::Node& node) {
+  if (snapshot.conditions.IsUp(node.number)) return false;
+  const auto runs_instead = [&](const ClusterMap::Node& other) {
+    return other.name == node.name && snapshot.conditions.IsUp(other.number);
+  };
+  return std::ranges::any_of(snapshot.map.nodes, runs_instead) ||
+         std::ranges::count(snapshot.joining, node.name, &PlacementSnapshot::Joining::name) > 0;
 }
 
 std::string StartAgain(const std::set<std::string>& names) {
@@ -125,12 +137,31 @@ std::string MassFailureRemedy(const PlacementSnapshot& snapshot) {
 
 std::string NoLeaderRemedy(const PlacementSnapshot& snapshot, ShardId shard) {
   const ClusterMap::Group* group = snapshot.map.GroupFor(shard);
+  const std::set<std::string> down = DownHolders(snapshot);
+  // This comes first, since the new directories may be a quorum of the target without ever having got a vote.
+  if (const std::set<std::string> replaced = ReplacedMembersOf(snapshot, shard); !replaced.empty()) {
+    return absl::StrCat(
+        down.empty() ? "" : StartAgain(down) + ", or ", "restart ", absl::StrJoin(replaced, ", "),
+        replaced.size() == 1 ? " on its previous data directory" : " on their previous data directories", kOrRecover);
+  }
   if (group == nullptr || snapshot.conditions.HasQuorum(*group)) {
     return "wait for an election; if this lasts, check the nodes' logs and the network between them";
   }
-  return StartAgain(DownHolders(snapshot)) +
-         ", or repair the network; if the quorum is lost for good, stop the survivors and run `troupe-node recover "
-         "DIR...`";
+  return absl::StrCat(StartAgain(down), ", or repair the network", kOrRecover);
+}
+
+std::set<std::string> ReplacedMembersOf(const PlacementSnapshot& snapshot, ShardId shard) {
+  const ClusterMap::Group* group = snapshot.map.GroupFor(shard);
+  if (group == nullptr) return {};
+  std::set<std::string> replaced;
+  size_t up = 0;
+  for (const raft::ReplicaId member : KnownMembers(*group)) {
+    const ClusterMap::Node* const node = snapshot.map.Find(NodeOf(member));
+    up += snapshot.conditions.IsUp(NodeOf(member));
+    if (node != nullptr && IsReplaced(snapshot, *node)) replaced.insert(node->name);
+  }
+  if (up > KnownMembers(*group).size() / 2) return {};
+  return replaced;
 }
 
 }  // namespace troupe

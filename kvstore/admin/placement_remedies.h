@@ -3,6 +3,7 @@
 #ifndef TROUPE_KVSTORE_ADMIN_PLACEMENT_REMEDIES_H_
 #define TROUPE_KVSTORE_ADMIN_PLACEMENT_REMEDIES_H_
 
+#include <set>
 #include <string>
 
 #include "kvstore/admin/placement_snapshot.h"
@@ -15,6 +16,9 @@ std::string UnderReplicationRemedy(const PlacementSnapshot& snapshot);
 std::string MassFailureRemedy(const PlacementSnapshot& snapshot);
 // For a shard, or the map group, that has no leader.
 std::string NoLeaderRemedy(const PlacementSnapshot& snapshot, ShardId shard);
+
+// The nodes that run on new data directories, if the group has no quorum of its members without their previous ones.
+std::set<std::string> ReplacedMembersOf(const PlacementSnapshot& snapshot, ShardId shard);
 
 }  // namespace troupe
 

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -46,6 +47,16 @@ PlacementSnapshot Settled(uint32_t nodes) {
   for (ShardId shard = 0; shard < kShards; ++shard) snapshot.shards[shard] = add_group(shard);
   snapshot.map_group = add_group(kMapShard);
   return snapshot;
+}
+
+// A new directory takes the name of the node with this number, and its place in the groups' targets.
+void ReplaceDirectory(PlacementSnapshot& snapshot, uint32_t number) {
+  AddNode(snapshot, absl::StrCat("n", number));
+  snapshot.conditions.liveness[number] = Liveness::kFailed;
+  for (auto& [shard, group] : snapshot.map.groups) {
+    group.leaving = {MakeReplicaId(number, 1)};
+    std::ranges::replace(group.target, group.leaving[0], MakeReplicaId(snapshot.map.nodes.back().number, 2));
+  }
 }
 
 cluster::v1::Placement Report(const PlacementSnapshot& snapshot) {
@@ -181,6 +192,27 @@ TEST(PlacementRemediesTest, ARecoveryIsAdvisedOnlyWithoutAQuorum) {
   snapshot.conditions.liveness[2] = Liveness::kDown;
   EXPECT_THAT(NoLeaderRemedy(snapshot, 0), AllOf(HasSubstr("start n2, n3 again"), HasSubstr("recover")));
   EXPECT_EQ(MassFailureRemedy(snapshot), "start n2, n3 again");
+}
+
+TEST(PlacementRemediesTest, LostReplicasAreNamedAlthoughAllNodesAreAlive) {
+  PlacementSnapshot snapshot = Settled(3);
+  ReplaceDirectory(snapshot, 1);
+  snapshot.shards[0].reset();
+  EXPECT_THAT(PlacementOutages(snapshot), IsEmpty());
+  EXPECT_THAT(NoLeaderRemedy(snapshot, 0), HasSubstr("wait for an election"));
+
+  snapshot.conditions.liveness[2] = Liveness::kDown;
+  EXPECT_THAT(NoLeaderRemedy(snapshot, 0), HasSubstr("start n2 again, or restart n1 on its previous data directory;"));
+
+  // Without a quorum, the second new directory cannot enter the map.
+  snapshot.conditions.liveness[2] = Liveness::kFailed;
+  snapshot.joining.push_back({"n2"});
+  const std::vector<Problem> outages = PlacementOutages(snapshot);
+  ASSERT_EQ(outages.size(), 1U);
+  EXPECT_THAT(outages[0].summary, AllOf(HasSubstr("replicas on n1, n2 are lost"), HasSubstr("1 of 6 shards")));
+  EXPECT_EQ(outages[0].remedy,
+            "restart n1, n2 on their previous data directories; if the quorum is lost for good, stop the survivors and "
+            "run `troupe-node recover DIR...`");
 }
 
 TEST(PlacementRemediesTest, ALaggingVoterIsNamed) {

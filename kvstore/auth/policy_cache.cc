@@ -215,7 +215,7 @@ void PolicyCache::ReportIfStale() {
   health_.Report(now, kStaleSubject,
                  {.summary = use_.tls ? "the users and roles cannot be read, so only the admin certificate is accepted"
                                       : "the users and roles cannot be read, so etcd's port refuses all callers",
-                  .remedy = "start the nodes that are down, or repair the network to them",
+                  .remedy = "restore the quorum of the shard that stores them, or repair the network to its nodes",
                   .details = std::string(error.message()),
                   .own = true});
 }

@@ -43,6 +43,17 @@ const char* FullDiskRemedy(DiskRoom room, const Disk& disk) {
   return "free space on it, or remove keys and compact any etcd keyspaces; the node resumes by itself";
 }
 
+// A voter forgets a silent leader when it campaigns. A replica that is joining, leaving or on standby never campaigns,
+// so the leader that it knows counts only while some node's heartbeats say that the shard is led.
+bool HasLeader(const Routes& routes, const std::map<ShardId, Beats::Leadership>& leaders, ShardId shard) {
+  if (!routes.IsLed(shard)) return false;
+  const std::shared_ptr<const ClusterMap> map = routes.shared_map();
+  const ClusterMap::Group* const group = map->GroupFor(shard);
+  if (group == nullptr || leaders.contains(shard)) return true;
+  const raft::ReplicaId own = group->ReplicaOn(routes.OwnNumber());
+  return std::ranges::count(group->members, own) > 0 && std::ranges::count(group->target, own) > 0;
+}
+
 }  // namespace
 
 StalledShards StalledAmong(std::map<ShardId, Beats::Leadership> leaders) {
@@ -132,12 +143,13 @@ void StoreHealth::LookAtLogWriter() {
 
 bool StoreHealth::LookAtReplicas(const std::vector<ShardId>& shards, const StalledShards& stalled) {
   const Instant now = Now();
+  const std::map<ShardId, Beats::Leadership> leaders = beats_.Leaderships(now);
   bool serves = false;
   size_t silent = 0;
   ShardId first = 0;
   std::erase_if(leaderless_, [&](const auto& each) { return !std::ranges::binary_search(shards, each.first); });
   for (ShardId shard : shards) {
-    if (routes_.IsLed(shard)) {
+    if (HasLeader(routes_, leaders, shard)) {
       leaderless_.erase(shard);
       serves |= !stalled.contains(shard);
       continue;

@@ -8,6 +8,7 @@
 #include "kvstore/admin/placement_remedies.h"
 #include "kvstore/admin/placement_report.h"
 #include "kvstore/admin/placement_upgrade.h"
+#include "kvstore/admin/sync_check.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/placement/reconcile.h"
 
@@ -380,6 +381,110 @@ TEST(UpgradeTest, ARefusalNamesTheNodesThatAreNotReady) {
   EXPECT_TRUE(absl::IsFailedPrecondition(refusal));
   EXPECT_THAT(std::string(refusal.message()),
               AllOf(HasSubstr("not upgraded: n2 ("), HasSubstr("no answer from: n3 ("), Not(HasSubstr("n1"))));
+}
+
+class SyncCheckTest : public testing::Test {
+ protected:
+  // Returns what the node waits for. Gossip takes the nodes in `alive_` for alive.
+  std::string Update(SyncCheck& check) {
+    std::vector<swim::Member> members;
+    for (const uint32_t number : alive_) {
+      const ClusterMap::Node& node = *snapshot_.map.Find(number);
+      members.push_back({.node = {{node.name, node.id, generation_}, /*address=*/""}});
+    }
+    check.Update(snapshot_, members, now_);
+    return check.why_not();
+  }
+  void SetReplicas(const CopyState& replica, size_t position) {
+    for (auto& [shard, state] : snapshot_.shards) state->copies[position] = replica;
+    snapshot_.map_group->copies[position] = replica;
+  }
+
+  PlacementSnapshot snapshot_ = Settled(3);
+  std::vector<uint32_t> alive_ = {1, 2, 3};
+  uint64_t generation_ = 1;
+  Instant now_;
+  SyncCheck n1_{"id1"};
+};
+
+TEST_F(SyncCheckTest, ANewDirectoryWaitsUntilItHasReplacedThePreviousOneInEveryGroup) {
+  SyncCheck check("id4");
+  EXPECT_THAT(Update(check), HasSubstr("not in the cluster map"));
+  ReplaceDirectory(snapshot_, 1);
+  alive_ = {2, 3, 4};
+  EXPECT_THAT(Update(check), AllOf(HasSubstr("shard/0 has no replica"), HasSubstr("and 4 more")));
+  SetReplicas({.node = 4}, 0);
+  EXPECT_THAT(Update(check), HasSubstr("shard/0 is not in sync"));
+  SetReplicas({.node = 4, .ready = true}, 0);
+  EXPECT_THAT(Update(check), HasSubstr("shard/0 has no vote"));
+  SetReplicas({.node = 4, .voter = true, .ready = true}, 0);
+  for (auto& [shard, group] : snapshot_.map.groups) {
+    EXPECT_THAT(Update(check), HasSubstr(ShardName(shard) + " still lists this node's previous data directory"));
+    group = UnmovedGroup(shard, group.target);
+  }
+  snapshot_.newer_map_exists = true;
+  EXPECT_THAT(Update(check), HasSubstr("not current"));
+  snapshot_.newer_map_exists = false;
+  EXPECT_EQ(Update(check), "");
+}
+
+TEST_F(SyncCheckTest, EachReplicaNeedsToBeInSyncOnlyOnce) {
+  snapshot_.shards[1]->copies[0].ready = false;
+  EXPECT_EQ(Update(n1_), "shard/1 is not in sync on this node");
+  SetReplicas({.node = 1, .voter = true}, 0);
+  snapshot_.shards[1]->copies[0].ready = true;
+  EXPECT_EQ(Update(n1_), "");
+  snapshot_ = Settled(3);
+  snapshot_.newer_map_exists = true;
+  EXPECT_EQ(Update(n1_), "");
+}
+
+TEST_F(SyncCheckTest, ALiveNodeMustHaveAnsweredButADeadOneNeedNot) {
+  snapshot_.conditions.liveness[3] = Liveness::kDown;
+  SetReplicas({.node = 3, .voter = true}, 2);
+  EXPECT_THAT(Update(n1_), HasSubstr("has not reached 1 live node;"));
+  // Its previous run does not count for a node that has restarted, since that may have moved it.
+  ++generation_;
+  snapshot_.conditions.liveness[2] = Liveness::kDown;
+  EXPECT_THAT(Update(n1_), HasSubstr("has not reached 2 live nodes;"));
+  snapshot_.conditions.liveness[2] = Liveness::kUp;
+  alive_ = {1, 2};
+  EXPECT_EQ(Update(n1_), "");
+}
+
+TEST_F(SyncCheckTest, AShardWithoutALeaderIsSkippedAfterAWhileButOnlyByAVoter) {
+  AddNode(snapshot_, "n4");
+  snapshot_.map.groups[2].target.push_back(MakeReplicaId(4, 2));
+  snapshot_.shards[2].reset();
+  SyncCheck n4("id4");
+  for (SyncCheck* check : {&n1_, &n4}) EXPECT_EQ(Update(*check), "shard/2 has no leader");
+  now_ = now_ + SyncCheck::kLeaderPatience;
+  EXPECT_EQ(Update(n1_), "");
+  EXPECT_EQ(Update(n4), "shard/2 has no leader");
+}
+
+TEST_F(SyncCheckTest, AStandbyNeedsNoVote) {
+  snapshot_ = Settled(1);
+  AddNode(snapshot_, "n2");
+  alive_ = {1, 2};
+  snapshot_.map.groups[0].standby = MakeReplicaId(2, 2);
+  snapshot_.shards[0]->copies.push_back({.node = 2});
+  SyncCheck check("id2");
+  EXPECT_EQ(Update(check), "shard/0 is not in sync on this node");
+  snapshot_.shards[0]->copies[1].ready = true;
+  EXPECT_EQ(Update(check), "");
+}
+
+TEST_F(SyncCheckTest, AnApplicationNodeNeitherWaitsNorIsWaitedFor) {
+  AddNode(snapshot_, "app");
+  snapshot_.map.nodes[3].storage = false;
+  snapshot_.conditions.liveness[4] = Liveness::kDown;
+  alive_ = {1, 2, 3, 4};
+  SyncCheck app("id4");
+  for (SyncCheck* check : {&app, &n1_}) check->SkipIfApplicationNode(snapshot_.map);
+  EXPECT_TRUE(app.synced());
+  EXPECT_FALSE(n1_.synced());
+  EXPECT_EQ(Update(n1_), "");
 }
 
 }  // namespace

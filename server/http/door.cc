@@ -67,7 +67,7 @@ void Door::Serve(const NodeParts& parts) {
   absl::Notification served;
   server_->loop().Post([this, &parts, &served] {
     backend_.parts.emplace(parts);
-    backend_.readiness.SetServing(parts.node.health());
+    backend_.readiness.SetServing(parts.node.health(), parts.why_not_synced);
     backend_.live =
         std::make_shared<Live>(server_->loop(), [this](const HttpRequest& request, HttpServer::Respond respond) {
           // Its listeners have been admitted.

@@ -22,7 +22,7 @@ void MetricsListener::Serve(const NodeParts& parts) {
   absl::Notification served;
   server_->loop().Post([this, &parts, &served] {
     parts_.emplace(parts);
-    readiness_.SetServing(parts.node.health());
+    readiness_.SetServing(parts.node.health(), parts.why_not_synced);
     served.Notify();
   });
   served.WaitForNotification();

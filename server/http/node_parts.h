@@ -3,6 +3,7 @@
 #define TROUPE_SERVER_HTTP_NODE_PARTS_H_
 
 #include <functional>
+#include <string>
 
 #include "actor/executor/thread_executor.h"
 #include "cluster/transport/tcp_transport.h"
@@ -32,6 +33,7 @@ struct NodeParts {
   const ApiBackend& api;
   const MethodStats* etcd_requests;  // null if etcd's API is off
   std::function<uint64_t()> backup_limited_bytes;
+  std::function<std::string()> why_not_synced;  // see kvstore/admin/sync_check.h
 };
 
 }  // namespace troupe

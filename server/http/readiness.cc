@@ -1,5 +1,7 @@
 #include "server/http/readiness.h"
 
+#include <vector>
+
 #include "absl/strings/str_cat.h"
 #include "cluster/health/health.h"
 #include "server/http/answers.h"
@@ -31,8 +33,9 @@ HttpAnswer Readiness::AnswerLiveness() const {
 HttpAnswer Readiness::Answer(const HttpRequest& request, bool details) const {
   const bool verbose = request.query.contains("verbose");
   const bool hung = health_ != nullptr && health_->workers().hung();
-  const std::pair<const char*, std::string> checks[] = {{"running", hung ? kWorkersHang : Reason(details)},
-                                                        {"shards", WhyNoShards(health_)}};
+  std::vector<std::pair<const char*, std::string>> checks = {{"running", hung ? kWorkersHang : Reason(details)},
+                                                             {"shards", WhyNoShards(health_)}};
+  if (request.query.contains("synced")) checks.emplace_back("synced", why_not_synced_());
   std::string text;
   bool ready = true;
   for (const auto& [name, why_not] : checks) {

@@ -2,6 +2,7 @@
 #ifndef TROUPE_SERVER_HTTP_READINESS_H_
 #define TROUPE_SERVER_HTTP_READINESS_H_
 
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -14,9 +15,10 @@ class Health;
 // Not thread-safe.
 class Readiness {
  public:
-  // `health` must outlive all later calls.
-  void SetServing(const Health& health) {
+  // `health` must outlive all later calls. `why_not_synced` is for ?synced, and gives an empty text if that holds.
+  void SetServing(const Health& health, std::function<std::string()> why_not_synced) {
     health_ = &health;
+    why_not_synced_ = std::move(why_not_synced);
     reason_.clear();
   }
   // The reason may name other nodes and their addresses.
@@ -30,6 +32,7 @@ class Readiness {
 
  private:
   const Health* health_ = nullptr;
+  std::function<std::string()> why_not_synced_ = [] { return "the node has not joined its cluster"; };
   std::string reason_ = "the node is starting";
 };
 

@@ -319,6 +319,7 @@ DiskRoom NodeRuntime::RunMonitors() {
   if (!limit_monitor_.has_value()) return room;
   limit_monitor_->Tick();
   backup_size_.Tick(*node_);
+  sync_.Tick(*node_);
   CheckLoopback();
   return room;
 }
@@ -383,11 +384,12 @@ absl::Status NodeRuntime::Serve() {
   grpc_->Serve(*api_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
   const auto backup_bytes = [this] { return backup_size_.bytes(); };
+  const auto why_not_synced = [this] { return sync_.WhyNotSynced(); };
   const auto disk_report = [disk = files_.disk.get()] { return disk->last_report(); };
   const MethodStats* etcd_requests = etcd_ == nullptr ? nullptr : &etcd_->stats();
-  const NodeParts parts{*node_,           transport_,      executor_,       files_.disk->disk(),
-                        disk_report,      tls_.node.get(), access_.audit(), *websocket_,
-                        tracing_.stats(), *api_,           etcd_requests,   backup_bytes};
+  const NodeParts parts{*node_,          transport_,      executor_,     files_.disk->disk(), disk_report,
+                        tls_.node.get(), access_.audit(), *websocket_,   tracing_.stats(),    *api_,
+                        etcd_requests,   backup_bytes,    why_not_synced};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   if (etcd_ != nullptr) {

@@ -31,6 +31,7 @@
 #include "server/runtime/pinning.h"
 #include "server/runtime/resources.h"
 #include "server/runtime/stop_progress.h"
+#include "server/runtime/sync_monitor.h"
 #include "server/runtime/tls_monitor.h"
 #include "server/websocket/websocket_server.h"
 
@@ -117,6 +118,7 @@ class NodeRuntime {
   bool wait_ended_ TROUPE_GUARDED_BY(mutex_) = false;
   std::optional<LimitMonitor> limit_monitor_ TROUPE_GUARDED_BY(mutex_);  // while the node serves
   BackupSizeMonitor backup_size_;
+  SyncMonitor sync_;
   std::optional<LoopbackMonitor> loopback_monitor_;  // set once the node listens
   CondVar changed_;
   bool first_join_ = false;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cluster/transport/ip_address.h"
 #include "cluster/transport/tcp_connection.h"
 
 namespace troupe {
@@ -30,6 +31,8 @@ void LaneDial::Cancel() {
   done_ = nullptr;
   DropConnections();
 }
+
+std::string LaneDial::ip() const { return IpAddressOf(addresses_.front().storage); }
 
 void LaneDial::TryAddress() {
   tls_ = options_.tls;

@@ -26,6 +26,10 @@ inline constexpr char kFarewellOfGrpcLane[] = "this lane prefers gRPC";
 // A node with TLS answers a kWho that has this text with only this farewell. Other nodes ignore the text.
 inline constexpr char kTlsQuestion[] = "TLS?";
 inline constexpr char kFarewellOfTlsNode[] = "this node has TLS";
+// A kWho with this text and a peer's address after it asks where that peer is. A node that is connected with the peer
+// ends its answer with this farewell and the IP address after it.
+inline constexpr char kLocationQuestion[] = "where is ";
+inline constexpr char kFarewellWithLocation[] = "it is at ";
 
 // It has no timeout of its own. Start may be called on any thread; everything else runs on the lane's loop.
 class LaneDial final : public LaneConnection::Listener, public std::enable_shared_from_this<LaneDial> {
@@ -45,6 +49,8 @@ class LaneDial final : public LaneConnection::Listener, public std::enable_share
   void Start(const std::string& host_port, const std::shared_ptr<EventLoop>& loop);
   // Closes what the dial still owns. `done` is not called afterwards.
   void Cancel();
+  // The IP address that has answered, once `done` has got a connection.
+  std::string ip() const;
 
  private:
   void OnMessages(std::vector<LaneMessage>& messages) override;

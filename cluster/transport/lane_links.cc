@@ -30,8 +30,9 @@ constexpr int kBatchesAtOnce = 8;
 
 }  // namespace
 
-LaneLinks::LaneLinks(Lane lane, std::shared_ptr<EventLoop> loop, std::shared_ptr<ProvenRuns> proven)
-    : lane_(lane), loop_(std::move(loop)), proven_(std::move(proven)) {}
+LaneLinks::LaneLinks(Lane lane, std::shared_ptr<EventLoop> loop, std::shared_ptr<ProvenRuns> proven,
+                     std::shared_ptr<PeerLocations> locations)
+    : lane_(lane), loop_(std::move(loop)), proven_(std::move(proven)), locations_(std::move(locations)) {}
 
 LaneLinks::~LaneLinks() = default;
 
@@ -75,7 +76,7 @@ absl::StatusOr<uint64_t> LaneLinks::Send(const std::string& peer, std::string fr
     MutexLock lock(mutex_);
     if (!running_) return absl::UnavailableError(absl::StrCat("no way to ", peer, ": this node has no network now"));
     if (peer == self_.address) return absl::InvalidArgumentError("a node does not send to itself");
-    Link* link = FindOrAdd(peer);
+    Link* link = FindOrAdd(LinkFor(peer));
     if (link == nullptr) return absl::ResourceExhaustedError("too many peers");
     if (link->stream == nullptr && EventLoop::Now() < link->redial_at) return absl::UnavailableError(link->failure);
     number = ++last_number_;
@@ -254,10 +255,36 @@ void LaneLinks::Dial(const std::string& peer, Link& link) {
   const ptrdiff_t timeouts = std::clamp<ptrdiff_t>(dials / kDialsPerTimeout, 1, kMaxDialTimeouts);
   stream->dial_timeout = WithHandshakes(kDialTimeout) * timeouts;
   SetTimer(stream, stream->dial_timeout);
-  const auto way = ways_.find(peer);
-  Connect(stream, way == ways_.end() || !way->second.in_use ? peer : way->second.address,
-          {.dialer = dialer_.get(), .tls = tls_.get(), .tls_optional = tls_mode() != TlsMode::kRequired},
-          {LaneMessage::Kind::kHello, self_.Write()});
+  ConnectToPeer(stream, dialer_.get(), {LaneMessage::Kind::kHello, self_.Write()});
+}
+
+void LaneLinks::ConnectToPeer(const StreamPtr& stream, LaneDialer* dialer, LaneMessage first) {
+  const LaneDial::Options options{
+      .dialer = dialer, .tls = tls_.get(), .tls_optional = tls_mode() != TlsMode::kRequired};
+  if (const auto way = ways_.find(stream->link); way != ways_.end() && way->second.in_use) {
+    return Connect(stream, way->second.address, options, std::move(first));
+  }
+  stream->detour = locations_->DetourTo(stream->link);
+  Connect(stream, stream->detour.value_or(stream->link), options, std::move(first));
+}
+
+void LaneLinks::Locate(const std::string& sought) {
+  if (lane_ != Lane::kControl || !running_ || !CanMove(sought)) return;
+  std::vector<std::string> connected;
+  for (const auto& [peer, link] : links_) {
+    if (link.stream != nullptr && link.stream->phase == Phase::kOpen) connected.push_back(peer);
+  }
+  if (connected.empty()) return;
+  // The question has a connection of its own, because release 0.7 would take it for junk on a stream in use.
+  auto stream = std::make_shared<Stream>(*this, /*from_here=*/true);
+  // The peers take turns, since not all of them may know.
+  stream->link = connected[location_questions_++ % connected.size()];
+  stream->phase = Phase::kLocating;
+  stream->sought = sought;
+  streams_.insert(stream);
+  stream->dial_timeout = WithHandshakes(kDialTimeout);
+  SetTimer(stream, stream->dial_timeout);
+  ConnectToPeer(stream, /*dialer=*/nullptr, {LaneMessage::Kind::kWho, kLocationQuestion + sought});
 }
 
 void LaneLinks::Connect(const StreamPtr& stream, const std::string& host_port, LaneDial::Options options,
@@ -289,6 +316,7 @@ void LaneLinks::OnTimer(const StreamPtr& stream, Phase phase) {
     if (stream->phase != phase) return;
     switch (phase) {
       case Phase::kAsking:
+      case Phase::kLocating:
       case Phase::kDialling:
         return Fail(stream, absl::StrCat(stream->link, " cannot be reached: no answer within ",
                                          absl::FormatDuration(stream->dial_timeout)));

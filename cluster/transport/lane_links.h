@@ -9,6 +9,9 @@
 // answers there. If it is another node, the stream is refused, and both sides log why. If nobody answers, the stream is
 // used as long as no other node has one under that address.
 //
+// A peer whose host name leads nowhere is dialled at the IP address of its last connection (peer_locations.h). After a
+// failed dial, the control lane also asks one of the connected peers at which IP address it has that peer.
+//
 // With TLS, each end first checks that the other's certificate is for the name in its hello (peer_check.h).
 //
 // Two nodes may dial each other at once: then a peer's stream comes in while this node dials the peer, and one of the
@@ -46,6 +49,7 @@
 #include "cluster/transport/lane_hello.h"
 #include "cluster/transport/lane_queue.h"
 #include "cluster/transport/lane_stats.h"
+#include "cluster/transport/peer_locations.h"
 #include "cluster/transport/transport.h"
 
 namespace troupe {
@@ -55,7 +59,8 @@ namespace troupe {
 class LaneLinks {
  public:
   // The loop's thread must have ended before this object is destroyed.
-  LaneLinks(Lane lane, std::shared_ptr<EventLoop> loop, std::shared_ptr<ProvenRuns> proven);
+  LaneLinks(Lane lane, std::shared_ptr<EventLoop> loop, std::shared_ptr<ProvenRuns> proven,
+            std::shared_ptr<PeerLocations> locations);
   ~LaneLinks();
 
   // Dials with `dialer` instead of the TCP framing. Must be called before Start.
@@ -90,6 +95,7 @@ class LaneLinks {
     kGreeting,  // a peer's, until its hello
     kDoubted,   // a peer's, while this node asks who is at its address
     kAsking,    // ours, to ask just that
+    kLocating,  // ours, to ask a peer where another one is
     kHeld,      // a peer's, while it is not known whether it has crossed ours
     kOpen,      // the link's stream, in use
     kClosing,   // not in use; at most a farewell is under way on it
@@ -115,6 +121,9 @@ class LaneLinks {
     std::string peer;
     LaneHello hello;                  // the peer's
     std::shared_ptr<Stream> doubted;  // the stream for which this one asks
+    std::string sought;               // the peer whose location this one asks for
+    // The IP:port that was dialled in place of the name in `link`.
+    std::optional<std::string> detour;
     std::shared_ptr<LaneDial> dial;
     Duration dial_timeout;
     // Null until a dial is answered. Whoever has set `writing` writes.
@@ -174,6 +183,8 @@ class LaneLinks {
   // Keeps an untrusted stream from taking the places of peers, or much memory.
   void LimitUntrusted(const StreamPtr& stream) TROUPE_REQUIRES(mutex_);
   void Dial(const std::string& peer, Link& link) TROUPE_REQUIRES(mutex_);
+  // Connects a stream of ours to the peer in its `link`, wherever that is most likely to answer.
+  void ConnectToPeer(const StreamPtr& stream, LaneDialer* dialer, LaneMessage first) TROUPE_REQUIRES(mutex_);
   void Connect(const StreamPtr& stream, const std::string& host_port, LaneDial::Options options, LaneMessage first)
       TROUPE_REQUIRES(mutex_);
   // Checks a message by the rules, and handles all but frames. Returns false if the stream is closed.
@@ -181,6 +192,16 @@ class LaneLinks {
   // Closes the stream and returns false unless its connection may speak for the node in its hello.
   bool Authenticate(const StreamPtr& stream) TROUPE_REQUIRES(mutex_);
   void AnswerWho(const StreamPtr& stream, const std::string& question) TROUPE_REQUIRES(mutex_);
+  // Asks a connected peer where `sought` is, if this is the control lane and `sought` may have moved.
+  void Locate(const std::string& sought) TROUPE_REQUIRES(mutex_);
+  // The other end of that question: the IP address, if this lane has a connection with `sought`.
+  std::optional<std::string> LocationFor(const RemotePeer& asker, const std::string& sought) const
+      TROUPE_REQUIRES(mutex_);
+  // The key of the link that takes frames for `address`. Gossip keeps calling a seed that is only another name for a
+  // connected peer. A new stream for that name would replace the peer's, and lose the frames that are under way.
+  const std::string& LinkFor(const std::string& address) const TROUPE_REQUIRES(mutex_);
+  // The stream in use on which the node that advertises `peer` has answered; null if there is none.
+  const Stream* OpenStreamOf(const std::string& peer) const TROUPE_REQUIRES(mutex_);
   // The peer has accepted our stream.
   void Opened(const StreamPtr& stream) TROUPE_REQUIRES(mutex_);
   // A peer has said hello on a stream that it dialled.
@@ -222,6 +243,7 @@ class LaneLinks {
   LaneQueue::Limits queue_limits_ = LaneQueue::LimitsOf(lane_);
   const std::shared_ptr<EventLoop> loop_;
   const std::shared_ptr<ProvenRuns> proven_;
+  const std::shared_ptr<PeerLocations> locations_;
   std::shared_ptr<const TlsContext> tls_;  // null without TLS; constant after Start
 
   // Held during callbacks, because the loop and the dialer both deliver frames. Taken before mutex_.
@@ -239,6 +261,7 @@ class LaneLinks {
   std::deque<StreamPtr> untrusted_ TROUPE_GUARDED_BY(mutex_);  // oldest first
   LaneStats stats_ TROUPE_GUARDED_BY(mutex_);
   std::map<std::string, Way> ways_ TROUPE_GUARDED_BY(mutex_);  // by the peers' own names for their addresses
+  size_t location_questions_ TROUPE_GUARDED_BY(mutex_) = 0;
   LogLimit junk_log_;
   LogLimit refusal_log_;
   LogLimit unreachable_log_;

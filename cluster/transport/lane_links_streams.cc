@@ -2,8 +2,8 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <array>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -22,10 +22,9 @@ constexpr Duration kMaxRedial = absl::Seconds(1);
 // The time that a peer has to hang up after a farewell.
 constexpr Duration kGoodbye = absl::Seconds(1);
 
-// Takes an address with or without its port.
-bool IsOnLoopback(const std::string& address) {
-  return address == "::1" || std::ranges::any_of(std::array{"127.", "::ffff:127.", "[::1]:", "localhost:"},
-                                                 [&address](const char* start) { return address.starts_with(start); });
+std::optional<std::string> AfterPrefix(const std::string& text, std::string_view prefix) {
+  if (!text.starts_with(prefix)) return std::nullopt;
+  return text.substr(prefix.size());
 }
 
 // Explains the mistake of a node that connects from another machine, but advertises a loopback address.
@@ -49,8 +48,8 @@ bool LaneLinks::Take(const StreamPtr& stream, const LaneMessage& message) {
       stats_.bytes_in += message.bytes.size();
       return true;
     case LaneMessage::Kind::kHello: {
-      const bool expected =
-          stream->phase == Phase::kDialling || stream->phase == Phase::kGreeting || stream->phase == Phase::kAsking;
+      const bool expected = stream->phase == Phase::kDialling || stream->phase == Phase::kGreeting ||
+                            stream->phase == Phase::kAsking || stream->phase == Phase::kLocating;
       std::optional<LaneHello> hello = LaneHello::Read(message.bytes);
       if (!expected || !hello) {
         Junk(stream, expected ? "a bad hello" : "a second hello");
@@ -62,7 +61,7 @@ bool LaneLinks::Take(const StreamPtr& stream, const LaneMessage& message) {
         Opened(stream);
       } else if (stream->phase == Phase::kGreeting) {
         Greet(stream);
-      } else {
+      } else if (stream->phase == Phase::kAsking) {
         Answered(stream->doubted, &stream->hello, "");
         Close(stream);
       }
@@ -76,6 +75,12 @@ bool LaneLinks::Take(const StreamPtr& stream, const LaneMessage& message) {
       AnswerWho(stream, message.bytes);
       break;
     case LaneMessage::Kind::kFarewell: {
+      // Only the hello shows that the answer comes from a node.
+      if (stream->phase == Phase::kLocating && !stream->hello.run.empty()) {
+        if (const auto ip = AfterPrefix(message.bytes, kFarewellWithLocation)) {
+          locations_->OnReported(stream->sought, *ip);
+        }
+      }
       const std::string why = absl::CEscape(message.bytes.substr(0, kMaxFarewellBytes));
       if (stream->phase == Phase::kDialling && refusal_log_.NextWithoutTimer() != 0) {
         LOG(WARNING) << stream->link << " refuses a connection: " << why;
@@ -104,24 +109,56 @@ void LaneLinks::AnswerWho(const StreamPtr& stream, const std::string& question) 
     return Refuse(stream, std::string(checked.message()));
   }
   stream->connection->Add(LaneMessage::Kind::kHello, self_.Write());
+  if (const std::optional<std::string> sought = AfterPrefix(question, kLocationQuestion)) {
+    const std::optional<std::string> ip = LocationFor(stream->connection->peer(), *sought);
+    if (ip.has_value()) return Close(stream, kFarewellWithLocation + *ip);
+  }
   Close(stream, dialer_ == nullptr ? kFarewellOfTcpLane : kFarewellOfGrpcLane);
+}
+
+std::optional<std::string> LaneLinks::LocationFor(const RemotePeer& asker, const std::string& sought) const {
+  std::optional<std::string> ip = locations_->IpOf(sought);
+  // Without a connection, this node may know less than the one that asks.
+  if (!ip.has_value() || OpenStreamOf(sought) == nullptr) return std::nullopt;
+  if (IsOnLoopback(*ip) && !IsOnLoopback(asker.address)) return std::nullopt;
+  return ip;
+}
+
+const std::string& LaneLinks::LinkFor(const std::string& address) const {
+  if (lane_ != Lane::kControl || links_.contains(address)) return address;
+  for (const auto& [peer, way] : ways_) {
+    if (way.address == address && OpenStreamOf(peer) != nullptr) return peer;
+  }
+  return address;
+}
+
+const LaneLinks::Stream* LaneLinks::OpenStreamOf(const std::string& peer) const {
+  const auto link = links_.find(peer);
+  const Stream* const stream = link == links_.end() ? nullptr : link->second.stream.get();
+  return stream != nullptr && stream->phase == Phase::kOpen && stream->peer == peer ? stream : nullptr;
 }
 
 void LaneLinks::Opened(const StreamPtr& stream) {
   const std::string& peer = stream->hello.address;
   if (peer == self_.address) return Fail(stream, absl::StrCat(stream->link, " is this node itself"));
   const auto way = ways_.find(stream->link);
-  if (way != ways_.end() && way->second.in_use && peer != stream->link) {
-    ways_.erase(way);
+  const bool by_way = way != ways_.end() && way->second.in_use;
+  // An address may be another name for whichever node answers there, unless a node is known to advertise it.
+  if (peer != stream->link && (by_way || locations_->IpOf(stream->link).has_value())) {
+    if (by_way) ways_.erase(way);
+    if (stream->detour.has_value()) locations_->OnDetourTaken(stream->link, *stream->detour);
     return Fail(stream, absl::StrCat(stream->link, " has moved: ", peer, " answers there now"));
   }
   stream->peer = peer;
+  SetPhase(*stream, Phase::kOpen);
   if (peer == stream->link) {
     proven_->Add(peer, stream->hello.run);
-  } else if (ways_.size() < kMaxPeers) {
-    ways_.insert_or_assign(peer, Way{.address = stream->link});
+    if (!by_way) locations_->OnConnected(peer, stream->dial->ip());
+  } else {
+    if (ways_.size() < kMaxPeers) ways_.insert_or_assign(peer, Way{.address = stream->link});
+    // The name may also be that of a node whose previous IP address has gone to this peer.
+    Locate(stream->link);
   }
-  SetPhase(*stream, Phase::kOpen);
   Link& link = links_.at(stream->link);
   link.redial_after = kMinRedial;
   if (const StreamPtr held = std::exchange(link.held, nullptr)) Close(held, "the other connection is used");
@@ -129,6 +166,11 @@ void LaneLinks::Opened(const StreamPtr& stream) {
 }
 
 void LaneLinks::Greet(const StreamPtr& stream) {
+  // A seed may be another name for this node, which is nobody's mistake. The hello tells the dialling end.
+  if (stream->hello.run == self_.run) {
+    stream->connection->Add(LaneMessage::Kind::kHello, self_.Write());
+    return Close(stream, "it is the caller itself");
+  }
   if (stream->hello.address == self_.address) {
     return Refuse(stream, LoopbackMistake(stream->hello, stream->connection->peer())
                               .value_or(absl::StrCat(self_.address, " is the address of ", self_.name, " itself")));
@@ -161,27 +203,32 @@ void LaneLinks::Answered(const StreamPtr& stream, const LaneHello* answer, const
   const LaneHello& claim = stream->hello;
   if (answer != nullptr && answer->run == claim.run) {
     proven_->Add(claim.address, claim.run);
+    locations_->OnNameAnswered(claim.address);
     return Admit(stream);
   }
   // If a node on another machine is on loopback, whoever else has that address is not at fault.
   const std::optional<std::string> mistake = LoopbackMistake(claim, stream->connection->peer());
-  if (answer != nullptr) {
+  // A node that goes by another host name does not dispute the claim. It may have got the claimant's previous IP
+  // address.
+  const bool stale_name =
+      answer != nullptr && answer->address != claim.address && CanMove(answer->address) && CanMove(claim.address);
+  if (answer != nullptr && !stale_name) {
     return Refuse(stream, mistake.value_or(absl::StrCat(claim.address, " is the address of node ", answer->name,
                                                         "; give node ", claim.name, " its own with --advertise")));
   }
-  const auto link = links_.find(claim.address);
-  const bool taken = link != links_.end() && link->second.stream != nullptr &&
-                     link->second.stream->phase == Phase::kOpen && link->second.stream->hello.run != claim.run;
-  if (taken) {
-    return Refuse(stream, mistake.value_or(absl::StrCat("node ", link->second.stream->hello.name, " is connected as ",
-                                                        claim.address, ", where nobody answers now")));
+  if (const Stream* const holder = OpenStreamOf(claim.address); holder != nullptr && holder->hello.run != claim.run) {
+    return Refuse(stream, mistake.value_or(absl::StrCat("node ", holder->hello.name, " is connected as ", claim.address,
+                                                        ", where nobody answers now")));
   }
   if (unreachable_log_.NextWithoutTimer() != 0) {
-    LOG(WARNING) << mistake.value_or(absl::StrCat(
-                        "node ", claim.name, " advertises an address at which this node cannot reach it: ", reason))
-                 << "; only the connections that it makes itself are used";
+    const std::string cause = stale_name ? absl::StrCat(claim.address, " leads to node ", answer->name) : reason;
+    LOG(WARNING) << mistake.value_or(absl::StrCat("node ", claim.name,
+                                                  " advertises an address at which this node cannot reach it: ", cause))
+                 << (CanMove(claim.address) ? "; it is dialled at " + stream->connection->peer().address + " instead"
+                                            : "; only the connections that it makes itself are used");
   }
   Admit(stream);
+  locations_->OnNameFailed(claim.address);
 }
 
 void LaneLinks::Refuse(const StreamPtr& stream, const std::string& why) {
@@ -194,6 +241,7 @@ void LaneLinks::Admit(const StreamPtr& stream) {
   Link* link = FindOrAdd(peer);
   if (link == nullptr) return Close(stream, "too many peers");
   stream->link = stream->peer = peer;
+  locations_->OnConnected(peer, stream->connection->peer().address);
   if (link->stream == nullptr || !link->stream->dialled || peer < self_.address) return Adopt(*link, stream);
   if (const StreamPtr older = std::exchange(link->held, stream)) Close(older);
   SetPhase(*stream, Phase::kHeld);
@@ -222,7 +270,13 @@ void LaneLinks::Fail(const StreamPtr& stream, const std::string& reason, const s
     link.redial_at = EventLoop::Now() + link.redial_after;
     link.redial_after = std::min(2 * link.redial_after, kMaxRedial);
     link.failure = reason;
-    if (const auto way = ways_.find(stream->link); way != ways_.end()) way->second.in_use = !way->second.in_use;
+    if (stream->detour.has_value()) {
+      locations_->OnDetourFailed(stream->link, *stream->detour);
+    } else {
+      locations_->OnNameFailed(stream->link);
+      if (const auto way = ways_.find(stream->link); way != ways_.end()) way->second.in_use = !way->second.in_use;
+    }
+    if (stream->hello.run != self_.run) Locate(stream->link);
   }
   Break(stream, reason, farewell);
 }
@@ -233,7 +287,7 @@ void LaneLinks::Break(const StreamPtr& stream, const std::string& reason, const 
   stream->reason = reason;
   Close(stream, farewell);
   if (phase == Phase::kAsking) return Answered(stream->doubted, nullptr, reason);
-  if (phase == Phase::kGreeting || phase == Phase::kDoubted) return;
+  if (phase == Phase::kGreeting || phase == Phase::kDoubted || phase == Phase::kLocating) return;
   Link& link = links_.at(stream->link);
   if (phase == Phase::kHeld) {
     link.held = nullptr;

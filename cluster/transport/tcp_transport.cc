@@ -46,10 +46,11 @@ class TcpTransport::Impl {
  public:
   explicit Impl(unsigned threads) {
     const auto proven = std::make_shared<ProvenRuns>();
+    const auto locations = std::make_shared<PeerLocations>();
     for (unsigned i = 0; i < threads; ++i) loops.push_back(std::make_shared<EventLoop>());
     for (int i = 0; i < kLanes; ++i) {
       const Lane lane = static_cast<Lane>(i);
-      lanes[static_cast<size_t>(i)] = std::make_unique<LaneLinks>(lane, LoopOf(lane), proven);
+      lanes[static_cast<size_t>(i)] = std::make_unique<LaneLinks>(lane, LoopOf(lane), proven, locations);
     }
     port = std::make_unique<NodePort>(LoopOf(Lane::kActors));
   }

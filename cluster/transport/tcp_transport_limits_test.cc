@@ -358,6 +358,54 @@ TEST(TcpTransportIdentityTest, APeerThatHasMovedIsFoundByItsOwnNameWhenTheOldAdd
   }));
 }
 
+// A node that advertises its port under a name that leads nowhere. The empty label keeps the look-up from asking DNS.
+std::unique_ptr<TestNode> NodeWithStaleName(const std::string& host) {
+  const int port = TestServer().port();
+  return std::make_unique<TestNode>(port, nullptr, absl::StrCat(host, "..stale:", port));
+}
+
+// Sends until a frame arrives.
+bool Reaches(TestNode& from, TestNode& to, const std::string& address, Lane lane) {
+  const size_t before = to.frames(lane).size();
+  return Eventually([&] {
+    (void)from.transport().Send(address, lane, "there?");
+    return to.frames(lane).size() > before;
+  });
+}
+
+TEST(TcpTransportIdentityTest, APeerWithAStaleNameIsDialledWhereItHasConnectedFrom) {
+  TestNode node;
+  const auto moved = NodeWithStaleName("moved");
+  ASSERT_TRUE(Reaches(*moved, node, node.address(), Lane::kControl));
+  ASSERT_TRUE(node.transport().Send(moved->address(), Lane::kRaft, "at the first attempt").ok());
+  EXPECT_TRUE(moved->AwaitFrames(Lane::kRaft, 1));
+}
+
+TEST(TcpTransportIdentityTest, TwoPeersWithStaleNamesFindEachOtherThroughAThird) {
+  TestNode third;
+  const auto one = NodeWithStaleName("one"), other = NodeWithStaleName("other");
+  ASSERT_TRUE(Reaches(*one, third, third.address(), Lane::kControl));
+  ASSERT_TRUE(Reaches(*other, third, third.address(), Lane::kControl));
+  ASSERT_TRUE(Reaches(*one, *other, other->address(), Lane::kControl));
+  EXPECT_TRUE(Reaches(*other, *one, one->address(), Lane::kRaft));
+  EXPECT_EQ(third.transport().Stats(Lane::kControl).junk, 0U);
+}
+
+TEST(TcpTransportIdentityTest, AnotherNodeAtAPeersLastAddressGetsNoneOfItsFrames) {
+  TestNode node;
+  auto gone = NodeWithStaleName("gone");
+  const std::string address = gone->address();
+  const int port = gone->port();
+  ASSERT_TRUE(Reaches(*gone, node, node.address(), Lane::kControl));
+  gone = nullptr;
+  TestNode successor(port);
+  ASSERT_TRUE(node.transport().Send(address, Lane::kRaft, "private").ok());
+  ASSERT_TRUE(node.AwaitLosses(1));
+  EXPECT_EQ(node.losses()[0].loss.reason.message(),
+            absl::StrCat(address, " has moved: ", successor.address(), " answers there now"));
+  EXPECT_TRUE(successor.frames(Lane::kRaft).empty());
+}
+
 TEST(TcpTransportStopTest, NothingIsCalledBackAfterStopWhileTrafficFlows) {
   for (int round = 0; round < 30; ++round) {
     std::atomic<bool> stopped{false};

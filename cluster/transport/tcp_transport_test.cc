@@ -319,6 +319,28 @@ TEST(TcpTransportTest, APeerDialledByAnotherNameIsKnownByTheOneItAdvertises) {
   EXPECT_TRUE(Eventually([&] { return ConnectionsTo({a.port(), b.port()}) == 1; }));
 }
 
+TEST(TcpTransportTest, GossipForAnotherNameOfAConnectedPeerTakesThatPeersConnection) {
+  TestNode a, b;
+  const std::string seed = absl::StrCat("localhost:", b.port());
+  ASSERT_TRUE(a.transport().Send(seed, Lane::kControl, "join").ok());
+  ASSERT_TRUE(b.AwaitFrames(Lane::kControl, 1));
+  a.transport().Disconnect(seed);
+  ASSERT_TRUE(a.transport().Send(b.address(), Lane::kControl, "ping").ok());
+  ASSERT_TRUE(b.AwaitFrames(Lane::kControl, 2));
+  ASSERT_TRUE(a.transport().Send(seed, Lane::kControl, "sync").ok());
+  // It has left at once, so it has not waited for a dial.
+  EXPECT_EQ(a.transport().Stats(Lane::kControl).frames_out, 3U);
+  EXPECT_TRUE(b.AwaitFrames(Lane::kControl, 3));
+}
+
+TEST(TcpTransportTest, AnotherNameForThisNodeIsRecognized) {
+  TestNode a;
+  const std::string seed = absl::StrCat("localhost:", a.port());
+  ASSERT_TRUE(a.transport().Send(seed, Lane::kControl, "join").ok());
+  EXPECT_TRUE(Eventually([&] { return a.transport().WhyUnreached(seed) == seed + " is this node itself"; }));
+  EXPECT_THAT(a.frames(Lane::kControl), IsEmpty());
+}
+
 TEST(TcpTransportTest, FramesForThisNodeItselfAreRefused) {
   TestNode a;
   EXPECT_EQ(a.transport().Send(a.address(), Lane::kRaft, "me").status().code(), absl::StatusCode::kInvalidArgument);

@@ -13,6 +13,7 @@ import time
 import claims
 import http2
 import node
+import ports
 
 import grpc
 from standard.health.v1 import health_pb2, health_pb2_grpc
@@ -172,7 +173,7 @@ class AddressTest(node.NodeTest):
         node.wait_until("the reason is told", lambda: re.search(says, n1.log()))
 
     def test_a_founder_with_a_name_that_leads_nowhere_is_used_where_it_was_found(self):
-        n1 = self.start_node("--advertise=nowhere.invalid:20001")
+        n1 = self.start_node(f"--advertise=nowhere.invalid:{ports.reserve_port()}")
         n2 = self.start_node("--join=" + n1.address, name="n2")
         n2.kv.Set(kv_pb2.SetRequest(key=b"a", value=b"1"), timeout=node.DEADLINE)
         self.assert_all_calls_succeed(n2, seconds=8)

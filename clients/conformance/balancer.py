@@ -7,6 +7,8 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
+import black_hole
+
 CHUNK_BYTES = 8192
 
 
@@ -24,6 +26,8 @@ class Balancer:
         self.bytes_per_second: int | None = None
         # The seconds by which each of the next full chunks is delayed, as by a lost packet.
         self.stalls: Iterator[float] = iter(())
+        # The node's first bytes on each connection are delayed for this long.
+        self.handshake_seconds = 0.0
         # So many further connections are accepted, and closed at once.
         self.to_close = 0
         # The next connections go to these, one each, whether they are healthy or not.
@@ -53,6 +57,10 @@ class Balancer:
     def silence_open_connections(self) -> None:
         self.loses = set(self.client_ports).__contains__
 
+    def swallow_connections(self, count: int) -> set[int]:
+        """The next connections are not even accepted. Returns their ports, as they come."""
+        return black_hole.swallow_connections(self._listener, count)
+
     def relayed_bytes(self) -> int:
         return sum(self._chunks)
 
@@ -66,9 +74,9 @@ class Balancer:
                     client.close()
                     continue
                 self._sockets += [client, server]
-                for source, sink in ((client, server), (server, client)):
+                for source, sink, delay in ((client, server, 0.0), (server, client, self.handshake_seconds)):
                     sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                    threading.Thread(target=self._copy, args=(source, sink, port), daemon=True).start()
+                    threading.Thread(target=self._copy, args=(source, sink, port, delay), daemon=True).start()
 
     def _connect(self) -> socket.socket | None:
         for target in [*itertools.islice(self.next_targets, 1), *self.targets]:
@@ -77,7 +85,8 @@ class Balancer:
                 return socket.create_connection((host, int(port)))
         return None
 
-    def _copy(self, source: socket.socket, sink: socket.socket, port: int) -> None:
+    def _copy(self, source: socket.socket, sink: socket.socket, port: int, delay: float) -> None:
+        time.sleep(delay)
         with contextlib.suppress(OSError):
             while (data := source.recv(CHUNK_BYTES)) and not self.loses(port):
                 if len(data) == CHUNK_BYTES and (stall := next(self.stalls, 0)):

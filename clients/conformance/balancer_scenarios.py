@@ -57,6 +57,25 @@ class BalancedConnectionTest(BalancedScenario):
         driver.call("get", key=self.key, timeout_ms=15_000)
 
     @slow
+    def test_a_new_client_tries_another_connection_while_the_first_ones_are_silent(self):
+        """So it is behind a Service of Kubernetes that still has the pod of a dead machine."""
+        for value, accepted in enumerate((True, False), 1):
+            with self.subTest(accepted=accepted):
+                driver = self.start_driver(self.cluster.endpoints(0))
+                balancer = self.balancer
+                if accepted:
+                    balancer.loses = lambda port, ports=balancer.client_ports: port in ports[:2]
+                else:
+                    balancer.swallow_connections(2)
+                self.assertEqual(driver.call("increment", key=self.key, by="1", timeout_ms=5000).int64("value"), value)
+
+    @slow
+    def test_a_handshake_may_take_longer_than_a_client_waits_for_a_silent_one(self):
+        driver = self.start_driver(self.cluster.endpoints(0))
+        self.balancer.handshake_seconds = 2.5
+        driver.call("get", key=self.key, timeout_ms=15_000)
+
+    @slow
     def test_short_calls_leave_a_silent_connection(self):
         driver = self.start_driver(self.cluster.endpoints(0))
         driver.call("get", key=self.key)

@@ -23,6 +23,10 @@ const (
 	maxSilentProbes = 3
 	// Heartbeats, probes and their answers have far fewer.
 	minTransferBytes = 4 << 10
+	// After this time without an answer, another connection is tried. A balancer may lead it to a machine that is alive.
+	connectPatience = time.Second
+	// Beyond this, gRPC's own limit ends the handshake first.
+	maxPatienceDoublings = 3
 )
 
 // liveness tells a frozen node, which keeps its connection open, from a slow call or a slow link. On a slow link, a
@@ -32,6 +36,8 @@ type liveness struct {
 	bytesRead    atomic.Uint64
 	bytesWritten atomic.Uint64
 	probing      atomic.Bool
+	// The connections in a row that were closed before their first byte arrived.
+	silentHandshakes atomic.Int32
 	// The bytes that were written before the last answered probe. Only the prober uses it.
 	bytesDelivered uint64
 
@@ -76,13 +82,51 @@ func (l *liveness) bytesMoved() uint64 {
 }
 
 func (l *liveness) dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := raceDials(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	socket := &countedSocket{Conn: conn, liveness: l}
 	l.socket.Store(socket)
+	// gRPC makes one handshake at a time, so a silent one must end. The next gets longer, in case the link is only slow.
+	time.AfterFunc(connectPatience<<min(l.silentHandshakes.Load(), maxPatienceDoublings), func() {
+		if socket.arrived() > 0 {
+			l.silentHandshakes.Store(0)
+		} else if socket.Close() == nil {
+			l.silentHandshakes.Add(1)
+		}
+	})
 	return socket, nil
+}
+
+// raceDials starts another dial for as long as none has ended, and returns the result of the first that does.
+func raceDials(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type result struct {
+		conn net.Conn
+		err  error
+	}
+	first := make(chan result)
+	for {
+		go func() {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+			select {
+			case first <- result{conn, err}:
+			case <-ctx.Done():
+				if err == nil {
+					conn.Close()
+				}
+			}
+		}()
+		select {
+		case ended := <-first:
+			return ended.conn, ended.err
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(connectPatience):
+		}
+	}
 }
 
 // readySocket is that of new calls, or nil if they must connect first.

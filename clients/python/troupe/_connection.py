@@ -41,6 +41,8 @@ Streamer = Callable[[int, BoundChannel], Awaitable[R | Failure | None]]
 # A channel that cannot connect is replaced after this time, since gRPC waits ever longer to look up an unknown name.
 _MIN_CHANNEL_AGE = 1.0
 _CONNECT_TIMEOUT = 2.0
+# A channel that gives way to a new one may still connect for this long. gRPC tries a name's next address after 5 s.
+_LATE_CONNECT_TIMEOUT = 6.0
 # A node that is cut off from the others answers pings, but not calls. The limit grows with each round of attempts.
 _ATTEMPT_TIMEOUT = 3.0
 # Their calls are small and urgent, so only their attempts have that limit. Others may wait for a locked key or carry
@@ -129,6 +131,7 @@ class Link:
     pem: Pem | None
     created: float = dataclasses.field(default_factory=time.monotonic)
     users: int = 0
+    has_connected: bool = False
 
 
 def time_left(deadline: float) -> float:
@@ -296,17 +299,24 @@ class Connection:
             link = self._replace(node)
         link.users += 1
         began = time.monotonic()
+        # The only endpoint may be a balancer, which can lead the next connection to a machine that answers.
+        balanced = len(self.endpoints) == 1
+        patience = _MIN_CHANNEL_AGE if balanced else _CONNECT_TIMEOUT
         try:
-            if await link.channel.connect(min(_CONNECT_TIMEOUT, remaining / len(self.endpoints))):
+            if await link.channel.connect(min(patience, remaining / len(self.endpoints))):
                 self._watchdog.note_reconnect(node, began)
+            link.has_connected = True
             self.check_open()
         except StatusError as error:
             self.release(link)
             self.check_open()
             self.credentials.refresh(now=True)
             old = time.monotonic() > link.created + _MIN_CHANNEL_AGE
-            if error.code == Code.UNAVAILABLE and old and link is self._current.get(node):
-                self._replace(node)
+            if old and link is self._current.get(node):
+                if error.code == Code.UNAVAILABLE:
+                    self._replace(node)
+                elif error.code == Code.DEADLINE_EXCEEDED and balanced:
+                    self._race(node, link)
             cause = f"no node answers at {', '.join(self.endpoints)} ({self.endpoints[node]}: {error.message})"
             raise UnavailableError(cause + self.credentials.hint) from None
         except BaseException:
@@ -347,6 +357,24 @@ class Connection:
         if old:
             self._close_if_unused(old)
         return link
+
+    def _race(self, node: int, silent: Link) -> None:
+        """Replaces a link that has not connected. It may only be slow, so it returns if it connects first."""
+
+        async def await_late_connection(began: float) -> None:
+            try:
+                with contextlib.suppress(StatusError):
+                    await silent.channel.connect(_LATE_CONNECT_TIMEOUT)
+                    if (rival := self._current.get(node)) and not rival.has_connected:
+                        self._current[node], silent.has_connected = silent, True
+                        self._watchdog.note_reconnect(node, began)
+                        self._close_if_unused(rival)
+            finally:
+                self.release(silent)
+
+        silent.users += 1
+        self._replace(node)
+        self.spawn(await_late_connection(time.monotonic()))
 
     def _close_if_unused(self, link: Link) -> None:
         async def close() -> None:

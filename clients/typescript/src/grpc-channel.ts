@@ -32,6 +32,7 @@ function secureClient(endpoint: string, { ca, cert, key }: Certificates, livenes
 /** The connection to one node with one set of certificates. */
 export class Channel {
   readonly client: grpc.Client;
+  readonly createdAt = performance.now();
   readonly liveness = new Liveness(
     () => this.busy.size > 0,
     () => this.retired,

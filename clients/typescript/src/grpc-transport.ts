@@ -27,6 +27,9 @@ const REPLACES_HEADER = "troupe-replaces";
 // How old the contents of credential files may be: normally, and after a connection has failed.
 const REFRESH_MS = 1000;
 const REFRESH_AFTER_FAILURE_MS = 50;
+const CONNECT_PATIENCE_MS = 1000;
+// A channel that gives way to a new one may still connect for this long.
+const LATE_CONNECT_MS = 6000;
 
 const toBuffer = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 const fromBuffer = (buffer: Buffer) => new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
@@ -42,6 +45,8 @@ function rpcError(status: grpc.StatusObject): RpcError {
 
 export class GrpcTransport implements Transport {
   private channel: Channel;
+  /** Those that have given way to a newer channel, and are still connecting. */
+  private readonly silent = new Set<Channel>();
   private closed = false;
 
   constructor(
@@ -79,8 +84,7 @@ export class GrpcTransport implements Transport {
     // Calls in progress stay on the old connection, for as long as the node accepts its certificate.
     if (this.channel.certificates !== credentials.certificates) this.disconnect();
     try {
-      // Unlike the channel's state, a call says why it could not connect.
-      await this.call("/grpc.health.v1.Health/Check", new Uint8Array(), { timeoutMs, signal });
+      await this.connect(timeoutMs, signal);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       if (this.channel.connected && error.code !== "DEADLINE_EXCEEDED") return;
@@ -165,7 +169,40 @@ export class GrpcTransport implements Transport {
 
   close(): void {
     this.closed = true;
-    this.channel.retire();
+    for (const channel of [this.channel, ...this.silent]) channel.retire();
+  }
+
+  /** Opens another channel each second while none answers. A balancer may lead that to a machine that is alive. */
+  private async connect(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const deadline = performance.now() + timeoutMs;
+    for (let left = timeoutMs; ; ) {
+      const { channel } = this;
+      const limit = channel.connected ? left : Math.min(left, CONNECT_PATIENCE_MS);
+      try {
+        // Unlike the channel's state, a call says why it could not connect.
+        await this.call("/grpc.health.v1.Health/Check", new Uint8Array(), { timeoutMs: limit, signal });
+        return;
+      } catch (error) {
+        if (!(error instanceof RpcError) || error.code !== "DEADLINE_EXCEEDED" || this.closed) throw error;
+        const overdue = limit === CONNECT_PATIENCE_MS || performance.now() - channel.createdAt >= CONNECT_PATIENCE_MS;
+        if (overdue && channel === this.channel && !channel.connected) this.race(channel);
+        const wasLast = limit === left;
+        left = deadline - performance.now();
+        if (wasLast || left <= 0) throw error;
+      }
+    }
+  }
+
+  /** Replaces a channel that has not connected. It may only be slow, so it returns if it connects first. */
+  private race(silent: Channel): void {
+    this.silent.add(silent);
+    this.channel = new Channel(this.endpoint, silent.certificates, this.serverName);
+    silent.client.waitForReady(Date.now() + LATE_CONNECT_MS, (error) => {
+      this.silent.delete(silent);
+      let loser = silent;
+      if (!error && !this.closed && !this.channel.connected) [loser, this.channel] = [this.channel, silent];
+      loser.retire();
+    });
   }
 
   private call(path: string, request: Uint8Array, { timeoutMs, signal, traceparent }: UnaryOptions) {

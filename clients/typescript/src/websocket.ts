@@ -19,6 +19,7 @@ export interface ConnectOptions extends ClientOptions, EndpointOptions {
 // Without this, each of many waiting calls would open a socket to a node that is down.
 const MIN_RECONNECT_MS = 100;
 const MIN_STALL_MS = 400;
+const CONNECT_PATIENCE_MS = 1000;
 
 /** Makes a client. Connections are opened on first use. */
 export function connect(options: ConnectOptions): Client {
@@ -61,6 +62,7 @@ class WebSocketTransport implements Transport {
   private closed = false;
   private spares: WebSocketTransport[] = [];
   private fastestHandshakeMs = Infinity;
+  private patienceMs = CONNECT_PATIENCE_MS;
 
   constructor(
     private readonly url: string,
@@ -74,12 +76,20 @@ class WebSocketTransport implements Transport {
 
   async ready(timeoutMs: number, signal: AbortSignal): Promise<void> {
     const connection = this.connect();
-    await connection.awaitHello(timeoutMs, signal);
+    const patienceLeft = Math.max(0, connection.createdAt + this.patienceMs - performance.now());
+    await connection.awaitHello(Math.min(timeoutMs, patienceLeft), signal);
+    if (patienceLeft < timeoutMs && !connection.accepted && !connection.failure && !signal.aborted) {
+      // A balancer may lead the next connection to a machine that is alive. A browser makes one handshake with an
+      // address at a time, so this one must end. The next gets longer, in case the link is only slow.
+      connection.close(`no reply within ${Math.round(this.patienceMs)} ms`);
+      this.patienceMs *= 2;
+    }
     if (connection.failure) throw connection.failure.error;
     if (connection.handshakeMs === undefined) {
       throw new RpcError("UNAVAILABLE", `cannot connect to ${this.url}: no reply within ${Math.round(timeoutMs)} ms`);
     }
     this.fastestHandshakeMs = Math.min(this.fastestHandshakeMs, connection.handshakeMs);
+    this.patienceMs = Math.max(CONNECT_PATIENCE_MS, 2 * connection.handshakeMs);
   }
 
   async unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array> {

@@ -116,6 +116,20 @@ class ConnectionTest(BalancerCase):
         self.assertEqual(self.cli("get", "a").returncode, 3)
         self.assertEqual(self.balancer.close_next, 94)
 
+    def test_a_new_client_tries_another_connection_while_the_first_ones_are_silent(self):
+        self.start()
+        for command in ("incr a", "members", "ask counter:a Get"):
+            with self.subTest(command, accepted=True):
+                self.balance(lambda: self.n1.address)
+                self.balancer.drops = lambda port, ports=self.balancer.ports: port in ports[:2]
+                self.ok("--timeout=6s", *command.split())
+            with self.subTest(command, accepted=False):
+                self.balance(lambda: self.n1.address)
+                swallowed = self.balancer.swallow_connections(2)
+                self.ok("--timeout=6s", *command.split())
+                self.assertEqual(len(swallowed), 2)
+        self.assertEqual(self.ok("get", "a"), "3\n")
+
     def test_a_silent_advertised_address_delays_no_call(self):
         silent = TcpBalancer(self, lambda: self.n1.address)
         silent.drops = lambda port: True

@@ -5,6 +5,8 @@ import socket
 import threading
 import time
 
+import black_hole
+
 CHUNK_BYTES = 4096
 
 
@@ -27,6 +29,10 @@ class TcpBalancer:
 
     def hang_open_connections(self):
         self.drops = set(self.ports).__contains__
+
+    def swallow_connections(self, count):
+        """The next connections are not even accepted. Returns their ports, as they come."""
+        return black_hole.swallow_connections(self._listener, count)
 
     def _close(self):
         for each in self._sockets:

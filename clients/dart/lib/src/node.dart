@@ -8,7 +8,10 @@ import 'platform.dart';
 import 'scope.dart';
 import 'wire.dart';
 
-const _connectTimeout = Duration(seconds: 10);
+// A silent handshake is given up, since a balancer may lead the next one to a machine that is alive. That one gets
+// twice as long, in case the link is only slow.
+const _minConnectTimeout = Duration(seconds: 1);
+const _maxConnectTimeout = Duration(seconds: 10);
 // A new connection may follow a failed handshake, so it needs the present contents of the credential files.
 const _maxCredentialAge = Duration(milliseconds: 50);
 
@@ -28,6 +31,7 @@ final class Node {
   Connection? _connection;
   Identity? _identity;
   Future<Connection>? _connecting;
+  var _connectTimeout = _minConnectTimeout;
 
   /// Throws a [Failure] if there is no connection within [limit]. The attempt continues, for later calls.
   Future<Connection> connect(Duration limit, Scope scope) async {
@@ -62,7 +66,9 @@ final class Node {
 
     Connection? connection;
     try {
+      final clock = Stopwatch()..start();
       connection = await attempt.wait(_connectTimeout, handshake());
+      _connectTimeout = _clamp(clock.elapsed * 2, _minConnectTimeout, _maxConnectTimeout);
       _identity = identity;
       return _connection = connection ?? (throw Failure.unsent('cannot connect to $uri: no answer'));
     } on Failure {
@@ -78,6 +84,8 @@ final class Node {
     }
   }
 }
+
+Duration _clamp(Duration value, Duration min, Duration max) => value < min ? min : (value > max ? max : value);
 
 Uri _parse(String given, {required bool secure}) {
   final endpoint = given.replaceFirst(RegExp('^http://'), '');

@@ -224,8 +224,8 @@ ExitCode RetryFailedWorkflowRuns(CommandCall call) {
 }
 
 std::string WorkflowRetryAllConsequence(CommandCall call) {
-  return absl::StrCat("This runs the failed steps of all failed runs of ", Escaped(call.invocation.arguments[0].text),
-                      " again.");
+  return absl::StrCat("This repeats the failed steps of each failed run of ",
+                      Escaped(call.invocation.arguments[0].text), " that is not the child of another run.");
 }
 
 absl::Status CheckWorkflowWords(Invocation& invocation) {
@@ -249,7 +249,7 @@ absl::Status CheckWorkflowWords(Invocation& invocation) {
   }
   const bool retries_all = invocation.subcommand->run == RetryFailedWorkflowRuns;
   if (retries_all && invocation.ValuesOf("--status") != std::vector<std::string>{"failed"}) {
-    return wrong("give a run's ID, or --status=failed for all failed runs");
+    return wrong("give a run's ID, or --status=failed for all failed runs but children");
   }
   // --watch would repeat the wait for ever.
   if (invocation.Has("--wait") && invocation.Has("--watch")) return wrong("--wait and --watch exclude each other");

@@ -51,10 +51,16 @@ RunOutcome OutcomeOfEntry(uint32_t entry, const absl::Status& error = absl::OkSt
 bool WasSent(const pb::RunRecord::Made& made) { return made.unsent() && made.argument_hash() != 0; }
 
 // Such a child is sent despite a cancellation, because it may have failed in the middle of its compensation.
-bool IsRetriedChild(const pb::RunRecord::Made& made) { return made.kind() == Run::Entry::CHILD && WasSent(made); }
+bool IsRetriedChild(RunEntryKind kind, bool was_sent) { return kind == Run::Entry::CHILD && was_sent; }
 
 std::string LabelOf(const pb::RunRecord::Made& made) {
   return absl::StrCat(made.kind() == Run::Entry::CHILD ? "the child " : "the step ", Quoted(made.name()));
+}
+
+absl::Status OversizeError(const pb::RunRecord::Made& made, uint64_t bytes) {
+  return absl::OutOfRangeError(absl::StrCat("the argument of ", LabelOf(made), " has ", Grouped(bytes),
+                                            " bytes, and the limit is ", Grouped(kMaxStepArgumentBytes),
+                                            "; store large data in keys"));
 }
 
 }  // namespace
@@ -187,7 +193,7 @@ bool RunMachine::Cancel(bool withdraw, int64_t now_ms) {
   stored_.clear_due_ms();
   for (const uint32_t position : std::set(log_.open_calls())) {
     const RunLog::Entry& entry = log_.entries()[position];
-    if (entry.made->compensates() || IsRetriedChild(*entry.made)) continue;
+    if (entry.made->compensates() || IsRetriedChild(entry.made->kind(), WasSent(*entry.made))) continue;
     if (entry.made->unsent()) {
       FinishCancelled(position, now_ms, WasSent(*entry.made));
     } else if (entry.made->kind() == Run::Entry::CHILD ? is_news_to_children : withdraw && !entry.withdrawn) {
@@ -360,15 +366,20 @@ std::vector<RunMachine::Request> RunMachine::OnCommands(const RunCommands& comma
 }
 
 std::optional<RunMachine::Request> RunMachine::Make(const RunCommand::Make& make, int64_t now_ms) {
+  const bool is_known = make.entry() < log_.entries().size();
+  // A cancellation may have ended the unsent call while the replay was under way.
+  if (is_known && !log_.open_calls().contains(make.entry())) return std::nullopt;
+  const bool was_sent_before = is_known && WasSent(*log_.entries()[make.entry()].made);
+  RecordEntry(make, now_ms);
+  if (make.kind() == Run::Entry::CHANGED) return std::nullopt;
+  return RequestOrFinish(make, was_sent_before, now_ms);
+}
+
+void RunMachine::RecordEntry(const RunCommand::Make& make, int64_t now_ms) {
   pb::RunRecord record;
   pb::RunRecord::Made& made = *record.mutable_made();
-  bool was_sent_before = false, is_retried_child = false;
   if (make.entry() < log_.entries().size()) {
-    // A cancellation may have ended the unsent call while the replay was under way.
-    if (!log_.open_calls().contains(make.entry())) return std::nullopt;
     made = *log_.entries()[make.entry()].made;
-    was_sent_before = WasSent(made);
-    is_retried_child = IsRetriedChild(made);
     made.clear_unsent();
   } else {
     made.set_entry(make.entry());
@@ -390,29 +401,26 @@ std::optional<RunMachine::Request> RunMachine::Make(const RunCommand::Make& make
     }
   }
   Record(std::move(record));
+}
 
-  const pb::RunRecord::Made& recorded = *log_.entries()[make.entry()].made;
-  if (make.kind() == Run::Entry::CHANGED) return std::nullopt;
-  const bool is_cancelled = cancel_pending() && !recorded.compensates();
-  if (is_cancelled && !is_retried_child) {
+std::optional<RunMachine::Request> RunMachine::RequestOrFinish(const RunCommand::Make& make, bool was_sent_before,
+                                                               int64_t now_ms) {
+  const pb::RunRecord::Made& made = *log_.entries()[make.entry()].made;
+  const bool is_cancelled = cancel_pending() && !made.compensates();
+  if (is_cancelled && !IsRetriedChild(made.kind(), was_sent_before)) {
     FinishCancelled(make.entry(), now_ms, was_sent_before);
-    return std::nullopt;
-  }
-  if (make.oversize_bytes() != 0) {
-    const std::string text =
-        absl::StrCat("the argument of ", LabelOf(recorded), " has ", Grouped(make.oversize_bytes()),
-                     " bytes, and the limit is ", Grouped(kMaxStepArgumentBytes), "; store large data in keys");
-    RunOutcome outcome = OutcomeOfEntry(make.entry(), absl::OutOfRangeError(text));
+  } else if (make.oversize_bytes() != 0) {
+    RunOutcome outcome = OutcomeOfEntry(make.entry(), OversizeError(made, make.oversize_bytes()));
     outcome.mutable_error()->set_may_have_run(was_sent_before);
     Finish(std::move(outcome), now_ms);
-    return std::nullopt;
+  } else if (SendsRequest(made.kind())) {
+    if (is_cancelled) RecordWithdrawn(make.entry());
+    Request request = RequestOf(make.entry());
+    request.was_sent_before = was_sent_before;
+    request.cancels_child = is_cancelled;
+    return request;
   }
-  if (!SendsRequest(make.kind())) return std::nullopt;
-  if (is_cancelled) RecordWithdrawn(make.entry());
-  Request request = RequestOf(make.entry());
-  request.was_sent_before = was_sent_before;
-  request.cancels_child = is_cancelled;
-  return request;
+  return std::nullopt;
 }
 
 void RunMachine::Restart(const RunCommand::Restart& restart, int64_t now_ms) {

@@ -126,6 +126,10 @@ class RunMachine {
 
   // Returns the request that must be sent, if any.
   std::optional<Request> Make(const actor::v1::RunCommand::Make& make, int64_t now_ms);
+  // Adds the entry to the history, or records that an unsent one is sent. Ends the wait that it replaces.
+  void RecordEntry(const actor::v1::RunCommand::Make& make, int64_t now_ms);
+  // Gives the request of a recorded call or child. Finishes an entry that must not begin, and leaves a wait open.
+  std::optional<Request> RequestOrFinish(const actor::v1::RunCommand::Make& make, bool was_sent_before, int64_t now_ms);
   void Restart(const actor::v1::RunCommand::Restart& restart, int64_t now_ms);
   void Fail(const actor::v1::RunCommand::Fail& fail, int64_t now_ms);
   void End(actor::v1::Run::Status status, int64_t now_ms);

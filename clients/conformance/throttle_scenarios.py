@@ -1,5 +1,6 @@
 """Rate limits that hold across workers."""
 
+from collections.abc import Sequence
 from typing import Any
 
 import node
@@ -13,6 +14,8 @@ from workflow_scripts import fan
 
 # The second permit comes after 1,000 s.
 RARELY = 0.001
+# A waiting job asks again about once a minute.
+PATIENCE = 60 + node.DEADLINE
 
 
 def starts_of(*workers: Command) -> list[Fields]:
@@ -29,6 +32,22 @@ class ThrottleTest(JobScenario):
 
     def await_waiting(self, actor_id: object) -> None:
         self.await_status(actor_id, "last_error", f'waiting for the rate limit "{self.name}"')
+
+    def submit(self, jobs: Sequence[object], per_second: float) -> None:
+        """Returns once each job has run, or has booked its place."""
+
+        def has_asked(job: object) -> bool:
+            status = self.call("status", job)
+            return bool(status["idle"]) or "rate limit" in (status["last_error"] or "")
+
+        for tell in [self.send("tell", job, method="run", arg=self.job(per_second)) for job in jobs]:
+            tell.result()
+        node.wait_until("the jobs have asked the limiter", lambda: all(map(has_asked, jobs)))
+
+    def assert_all_run(self, jobs: Sequence[object]) -> None:
+        node.wait_until("the jobs have run", lambda: all(self.call("status", job)["idle"] for job in jobs), PATIENCE)
+        for job in jobs:
+            self.assert_ends_with(job, 1)
 
     def test_the_rate_holds_across_two_workers_and_through_retries(self) -> None:
         # Enough jobs that each worker gets some.
@@ -81,19 +100,27 @@ class ThrottleTest(JobScenario):
         self.assertEqual(starts_of(worker), [])
 
     @slow
-    def test_deleted_jobs_do_not_hold_up_a_new_one(self) -> None:
+    def test_deleted_jobs_hold_up_neither_a_waiting_job_nor_a_new_one(self) -> None:
         """deleted_jobs_hold_limiter, cancelled_bookings"""
-        jobs = range(300)
+        mistaken = range(300)
         self.host(self.peer, retry=ONE_ATTEMPT)
-        for tell in [self.send("tell", job, method="run", arg=self.job(1)) for job in jobs]:
-            tell.result()
-        self.await_waiting(jobs[-1])
-        for deletion in [self.send("actor_delete", job) for job in jobs]:
+        self.submit(mistaken, per_second=1)
+        # Its booking is five minutes ahead.
+        self.submit(["waiting"], per_second=1)
+        for deletion in [self.send("actor_delete", job) for job in mistaken]:
             deletion.result()
-        self.tell("new", "run", self.job(1))
-        # A waiting job asks again about once a minute, and its booking is five minutes ahead.
-        node.wait_until("the new job has run", lambda: self.call("status", "new")["idle"], 60 + node.DEADLINE)
-        self.assert_ends_with("new", 1)
+        self.submit(["new"], per_second=1)
+        self.assert_all_run(["waiting", "new"])
+
+    @slow
+    def test_waiting_jobs_follow_a_raised_rate(self) -> None:
+        """raised_rate_ignored"""
+        jobs = range(30)
+        old = self.host(self.peer, retry=ONE_ATTEMPT)
+        self.submit(jobs, per_second=0.02)
+        self.assertLess(len(starts_of(old)), 3)
+        self.host(self.peer, retry=ONE_ATTEMPT, per_second=50)
+        self.assert_all_run(jobs)
 
     @slow
     def test_jobs_whose_times_have_passed_without_a_worker_do_not_start_in_a_burst(self) -> None:

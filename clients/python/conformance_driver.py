@@ -243,7 +243,7 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
 
         def _run_in_thread(self, ctx: troupe.Context, order: Json) -> int:
             for limit in order.get("throttle", ()):
-                ctx.throttle(limit["name"], per_second=limit["per_second"])
+                ctx.throttle(limit["name"], per_second=c.get("per_second", limit["per_second"]))
             step, seconds = started(ctx, order), order.get("ms", 0) / 1000
             while order.get("hold") and client.get(order["hold"]):
                 time.sleep(0.05)
@@ -263,7 +263,7 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
 
         async def _run_async(self, ctx: troupe.Context, order: Json) -> int:
             for limit in order.get("throttle", ()):
-                await ctx.throttle(limit["name"], per_second=limit["per_second"])
+                await ctx.throttle(limit["name"], per_second=c.get("per_second", limit["per_second"]))
             step = started(ctx, order)
             while order.get("hold") and await client.get(order["hold"]):
                 await asyncio.sleep(0.05)

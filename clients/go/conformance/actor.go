@@ -179,7 +179,7 @@ func counterType[S any, Counting interface {
 			event["tag"] = s.Tag
 			d.emit(c, event)
 		}
-		if err := throttle(ctx, t, s.Throttle); err != nil {
+		if err := throttle(ctx, t, s.Throttle, c.PerSecond); err != nil {
 			return 0, err
 		}
 		emit(startedEvent(t, s.Tag))

@@ -62,8 +62,9 @@ type command struct {
 	Hooks                    bool
 	SchemaVersion            uint32 `json:"schema_version"`
 	Concurrency              int
-	InboxCapacity            int   `json:"inbox_capacity"`
-	TurnTimeoutMs            int64 `json:"turn_timeout_ms"`
+	InboxCapacity            int     `json:"inbox_capacity"`
+	TurnTimeoutMs            int64   `json:"turn_timeout_ms"`
+	PerSecond                float64 `json:"per_second"`
 	Retry                    struct {
 		MaxAttempts      int     `json:"max_attempts"`
 		MaxDurationMs    int64   `json:"max_duration_ms"`

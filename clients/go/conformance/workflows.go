@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,9 +28,10 @@ type rateLimit struct {
 	PerSecond float64 `json:"per_second"`
 }
 
-func throttle[S any](ctx context.Context, turn *troupe.Turn[S], limits []rateLimit) error {
+// throttle uses hostRate in place of each limit's rate, unless it is 0.
+func throttle[S any](ctx context.Context, turn *troupe.Turn[S], limits []rateLimit, hostRate float64) error {
 	for _, limit := range limits {
-		if err := turn.Throttle(ctx, limit.Name, limit.PerSecond); err != nil {
+		if err := turn.Throttle(ctx, limit.Name, cmp.Or(hostRate, limit.PerSecond)); err != nil {
 			return err
 		}
 	}
@@ -64,7 +66,7 @@ func (d *driver) hostWorkflow(ctx context.Context, client *troupe.Client, c comm
 	steps := workflow.NewSteps(c.Type + "-steps")
 	steps.Retry = c.retryPolicy()
 	act := func(ctx context.Context, turn *workflow.StepTurn, a action) (any, error) {
-		if err := throttle(ctx, turn, a.Throttle); err != nil {
+		if err := throttle(ctx, turn, a.Throttle, 0); err != nil {
 			return nil, err
 		}
 		d.emit(c, startedEvent(turn, a.Tag))

@@ -65,6 +65,7 @@ export interface Command {
   hold?: string;
   fail?: boolean;
   inbox_capacity?: number;
+  per_second?: number;
   turn_timeout_ms?: number;
   retry?: Partial<Record<RetryField, number>> & { no_jitter?: boolean };
   ms?: number;

@@ -81,8 +81,8 @@ export function abruptly(): never {
   throw Object.create(null);
 }
 
-export async function throttleAll(context: troupe.Throttling, limits: RateLimit[] = []): Promise<void> {
-  for (const { name, per_second } of limits) await context.throttle(name, { perSecond: per_second });
+export async function throttleAll(context: troupe.Throttling, limits: RateLimit[] = [], rate?: number): Promise<void> {
+  for (const { name, per_second } of limits) await context.throttle(name, { perSecond: rate ?? per_second });
 }
 
 export function retryOf({ retry }: Command): troupe.RetryPolicy | undefined {
@@ -123,9 +123,9 @@ function hooksOf(around: Surroundings) {
   };
 }
 
-async function run(context: Context, steps: Steps, around: Surroundings): Promise<number> {
+async function run(context: Context, steps: Steps, around: Surroundings, rate?: number): Promise<number> {
   const { tag, hold, ms = 0, stubborn, crash, outage, later_ms, no_retry, ask, n = 0 } = steps;
-  await throttleAll(context, steps.throttle);
+  await throttleAll(context, steps.throttle, rate);
   const { messageId: id, actor, attempt } = context as Durable;
   around.emit({ tag, step: "started", id, actor, attempt, at_ms: Date.now() });
   const client = around.clientOf(context);
@@ -194,7 +194,7 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
       (context as Durable).deleteActor();
       return fail ? refuse() : context.state.count;
     },
-    run: (context: Context, steps?: Steps) => run(context, steps ?? {}, around),
+    run: (context: Context, steps?: Steps) => run(context, steps ?? {}, around, command.per_second),
     ...(command.extended && {
       label(context: Context, label: string) {
         const previous = context.state.label ?? "";

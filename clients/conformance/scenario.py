@@ -4,6 +4,7 @@ import atexit
 import functools
 import os
 import re
+import subprocess
 import unittest
 from collections.abc import Iterator
 from typing import Any
@@ -211,6 +212,11 @@ class HostingScenario(Scenario):
 
     def _inspection(self) -> virtual_pb2_grpc.VirtualActorServiceStub:
         return virtual_pb2_grpc.VirtualActorServiceStub(self.cluster.nodes[0].channel)
+
+
+def run_cli(at: node.Node, *arguments: str) -> None:
+    subprocess.run([node.CLI, "--endpoint=" + at.address, *arguments], capture_output=True, check=True,
+                   timeout=node.DEADLINE, env=node.clean_environment())
 
 
 def started(events: list[Fields]) -> list[Fields]:

@@ -1,10 +1,10 @@
 """Runs that have failed: their errors, how they are found and retried, and the IDs of their steps after a restore."""
 
 import os
-import subprocess
 
 import node
 from job_scenarios import HOUR_MS, ONE_ATTEMPT
+from scenario import run_cli
 from sdk_driver import Command
 from sdk_profile import SDK
 from workflow_scenarios import QUICK_RETRIES, REFUSED, WorkflowScenario, codes, tags
@@ -194,22 +194,18 @@ class WorkflowChildRetryTest(WorkflowScenario):
 
 
 class WorkflowRestoreTest(WorkflowScenario, node.NodeTest):
-    def troupe(self, at: node.Node, *arguments: str) -> None:
-        subprocess.run([node.CLI, "--endpoint=" + at.address, *arguments], capture_output=True, check=True,
-                       timeout=node.DEADLINE, env=node.clean_environment())
-
     def test_a_step_that_runs_again_after_a_restore_has_the_same_id(self) -> None:
         """step_id_after_restore"""
         backup, ids = os.path.join(self.directory, "backup"), []
         for name in ("original", "restored"):
             at = self.start_node("--shards=1", *SDK.node_flags(), name=name)
             if name == "restored":
-                self.troupe(at, "restore", backup)
+                run_cli(at, "restore", backup)
             self.sdk = self.start_driver([SDK.endpoint(at)])
             worker = self.host_flow(self.sdk)
             if name == "original":
                 self.start(signal("go"), call("charge"), call("charge"))
-                self.troupe(at, "backup", backup)
+                run_cli(at, "backup", backup)
             self.signal("go", 1)
             self.assertEqual(self.result(), [1, "charge", "charge"])
             ids.append([worker.event()["id"] for _ in range(2)])

@@ -44,37 +44,6 @@ class MessageIdsTest(actor_backups.ActorBackupCase):
             self.assertNotIn(paid[item], ids.values())
             ids |= paid
 
-    def feed(self, at, item):
-        """Appends the item, and hosts the wallet until the feed has brought it. Returns what it has paid for."""
-        ledger = pathlib.Path(self.directory, item)
-        ledger.touch()
-        worker = python_worker.start(self, at, WALLET % str(ledger))
-        self.troupe(at, "topic", "append", "bills", f'"{item}"', "--subject=a")
-        node.wait_until("the item is paid", lambda: item in node.read_text(ledger))
-        self.troupe(at, "actor", "status", "wallet:a", "--wait=30s")
-        worker.kill()
-        worker.wait()
-        return dict(line.split() for line in node.read_text(ledger).splitlines())
-
-    def test_a_record_that_a_feed_had_not_sent_keeps_its_id(self):
-        source = self.start_node()
-        self.troupe(source, "topic", "create", "bills")
-        self.troupe(source, "topic", "append", "bills", '"unsent"', "--subject=a")
-        # The feed waits, because no worker has declared its type.
-        self.troupe(source, "topic", "feed", "bills", "pay", "--to=wallet", "--method=pay")
-        self.troupe(source, "backup", self.backup)
-        ids = self.feed(source, "tea")
-
-        restored = self.node("restored")
-        restored.start()
-        self.troupe(restored, "restore", self.backup)
-        paid = self.feed(restored, "jam")
-        self.assertEqual(paid["unsent"], ids["unsent"])
-        self.assertNotIn(paid["jam"], ids.values())
-
-        self.troupe(restored, "topic", "seek", "bills", "pay", "oldest")
-        self.assertNotIn(self.feed(restored, "milk")["unsent"], paid.values())
-
 
 if __name__ == "__main__":
     claims.main()

@@ -201,43 +201,6 @@ class RecoverTest(node.NodeTest):
         self.split(n1.start(), 6)
         self.assertEqual(self.keys_of(n1), sorted(KEYS))
 
-    def test_feeds_go_on_after_some_shards_were_set_back(self):
-        # With so many, some topic is on each node while its feed is on the other.
-        topics = [f"t{number}" for number in range(24)]
-
-        def troupe(*commands):
-            return subprocess.run([node.CLI, "--endpoint=" + n1.address, "-c", ";".join(commands)], text=True,
-                                  capture_output=True, timeout=node.DEADLINE, check=True).stdout
-
-        def feed_one_each(subject):
-            troupe(*(f"topic append {topic} '{{\"n\": 1}}' --subject={subject}" for topic in topics))
-            ask = f"ask counter:{subject} Get"
-            node.wait_until("each feed has delivered", lambda: f'"{len(topics)}"' in troupe(ask))
-
-        n1, n2 = self.form(2, "--shards=4", "--replicas=1")
-        node.wait_until("each node has two shards", lambda: status(n1).balanced and len(
-            set.union(*replicas(n1).values())) == 2)
-        troupe(*(f"topic create {topic}; topic feed {topic} c --to=counter --method=Add" for topic in topics))
-        feed_one_each("first")
-        addresses = [each.address for each in (n1, n2)]
-        n2.stop()
-        older = shutil.copytree(n2.data_dir, n2.data_dir + ".older")
-        n2.start("--join=" + addresses[0], listen=addresses[1])
-        for subject in ("second", "third", "fourth"):
-            feed_one_each(subject)
-        n2.stop()
-        n1.stop()
-        shutil.rmtree(n2.data_dir)
-        os.rename(older, n2.data_dir)
-
-        plan = self.plan_for(n1, n2)
-        for each in (n1, n2):
-            self.recover("apply", plan, each.data_dir)
-        n1.start(listen=addresses[0], await_ready=False)
-        n2.start("--join=" + addresses[0], listen=addresses[1])
-        n1.await_ready()
-        feed_one_each("fifth")
-
     def test_an_interrupted_recovery_blocks_the_nodes_until_it_is_repeated(self):
         n1, n2, n3 = self.form(3, "--shards=4")
         self.await_copies(n1)

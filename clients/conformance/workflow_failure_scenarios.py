@@ -1,12 +1,13 @@
 """Runs that have failed: their errors, how they are found and retried, and the IDs of their steps after a restore."""
 
 import os
+from typing import Any
 
 import node
 from job_scenarios import HOUR_MS, ONE_ATTEMPT
 from scenario import run_cli
 from sdk_driver import Command
-from sdk_profile import SDK
+from sdk_profile import SDK, slow
 from workflow_scenarios import QUICK_RETRIES, REFUSED, WorkflowScenario, codes, tags
 from workflow_scripts import all_of, call, call_of, child, detach, first, get, keep, signal, sleep, tolerate
 
@@ -191,6 +192,58 @@ class WorkflowChildRetryTest(WorkflowScenario):
         self.start(child(call("charge"), id="payment"), self.ship, undo=[call_of("undo", "refund")])
         refusal = self.assert_fails(self.retry_after_outage(from_entry=0), REFUSED)
         self.assertIn(self.actor("payment"), refusal["message"])
+
+    def fail_with_a_refund_owed(self, *names: str, **script: Any) -> None:
+        """Starts a chain of children with these IDs. The last one charges, and then fails to ship and to refund."""
+        leg = child(call("charge"), self.ship, undo=[call_of("undo", "refund", outage=self.name)], id=names[-1])
+        for name in reversed(names[:-1]):
+            leg = child(leg, id=name)
+        self.start(leg, **script)
+        self.assert_ends("failed", "UNAVAILABLE", "outage")
+
+    def await_rewind(self) -> None:
+        """The parent learns from a message that its child owes nothing."""
+        node.wait_until("the rewind is accepted", lambda: "ok" in self.flow("retry", from_entry=0).outcome())
+
+    def test_no_rewind_forgets_a_refund_that_a_child_still_owes(self) -> None:
+        self.fail_with_a_refund_owed("")
+        refusal = self.assert_fails(self.flow("retry", from_entry=0), REFUSED)
+        self.assertIn(self.inspect().run.entries[0].child, refusal["message"])
+        self.flow("retry").result()
+        self.assert_ends("failed", "UNAVAILABLE", "outage")
+        self.assert_fails(self.flow("retry", from_entry=0), REFUSED)
+        self.retry_after_outage().result()
+        self.retry_after_outage(from_entry=0).result()
+        self.assertEqual((self.result(), tags(self.worker)),
+                         ([["charge", "ship"]], ["charge", "ship", "refund", "refund", "refund", "charge", "ship"]))
+
+    def test_a_parent_that_has_compensated_can_be_rewound_once_its_grandchild_has_refunded(self) -> None:
+        self.fail_with_a_refund_owed("", "leg", undo=[call_of("undo", "release")])
+        self.assert_fails(self.retry_after_outage(from_entry=0), REFUSED)
+        self.flow("retry", "leg").result()
+        self.await_rewind()
+        self.assertEqual(tags(self.worker)[:5], ["charge", "ship", "refund", "release", "refund"])
+
+    def test_a_child_that_was_deleted_owes_nothing(self) -> None:
+        self.fail_with_a_refund_owed("leg")
+        self.assert_fails(self.retry_after_outage(from_entry=0), REFUSED)
+        self.call("actor_delete", "leg")
+        self.await_rewind()
+        self.assertEqual(self.result(), [["charge", "ship"]])
+
+
+class WorkflowExpiredChildTest(WorkflowScenario):
+    @slow
+    def test_it_owes_nothing(self) -> None:
+        # The parent is kept as long, and must be rewound within that time.
+        self.host_flow(self.peer, retry=ONE_ATTEMPT, keep_ms=10_000)
+        leg = child(call("ship", fail=True), undo=[call_of("undo", "refund", fail=True)], id="leg")
+        self.start(tolerate(leg), signal("go"), {"op": "fail"})
+        self.await_entries(2)
+        node.wait_until("the child has expired", lambda: "error" in self.flow("status", "leg").outcome())
+        self.signal("go", 1)
+        self.assert_ends("failed", REFUSED)
+        node.wait_until("the rewind is accepted", lambda: "ok" in self.flow("retry", from_entry=0).outcome())
 
 
 class WorkflowRestoreTest(WorkflowScenario, node.NodeTest):

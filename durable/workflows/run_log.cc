@@ -55,6 +55,10 @@ bool RunLog::AddEntry(const pb::RunRecord::Made& made) {
 
 bool RunLog::Finish(const pb::RunRecord& record) {
   const uint32_t position = record.finished().entry();
+  if (IsFailedChild(position)) {
+    entries_[position].child_owes = record.finished().json() == "true";
+    return true;
+  }
   if (open_calls_.erase(position) + open_waits_.erase(position) == 0) return false;
   entries_[position].outcome = &record.finished();
   finished_.push_back(position);
@@ -68,6 +72,12 @@ bool RunLog::Finish(const pb::RunRecord& record) {
 void RunLog::MarkUnread(uint32_t number) {
   unread_.insert(number);
   unread_by_name_.emplace(signal(number).name(), number);
+}
+
+bool RunLog::IsFailedChild(uint32_t position) const {
+  if (position >= entries_.size()) return false;
+  const Entry& entry = entries_[position];
+  return entry.made->kind() == actor::v1::Run::Entry::CHILD && entry.outcome != nullptr && entry.outcome->has_error();
 }
 
 const std::string& RunLog::ValueOf(const Entry& entry) const {

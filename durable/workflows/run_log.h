@@ -37,6 +37,9 @@ class RunLog {
     std::optional<uint32_t> signal = std::nullopt;  // the one that has finished this wait
     bool withdrawn = false;
     bool replaced = false;  // by a later wait, so its `signal` is no longer its own
+    // For a child that has failed: it owes a compensation. Each change is a further `finished` record of the entry,
+    // whose JSON is the new value.
+    bool child_owes = false;
   };
 
   RunLog() = default;
@@ -57,6 +60,7 @@ class RunLog {
   const std::vector<uint32_t>& finished() const { return finished_; }
   const std::set<uint32_t>& open_waits() const { return open_waits_; }  // with the sleeps
   const std::set<uint32_t>& open_calls() const { return open_calls_; }  // with the children
+  bool IsFailedChild(uint32_t position) const;
   // The result of a finished entry, or its signal's value.
   const std::string& ValueOf(const Entry& entry) const;
 

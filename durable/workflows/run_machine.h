@@ -69,6 +69,8 @@ class RunMachine {
   absl::Status Retry(std::optional<uint32_t> from_entry, int64_t now_ms);
   // `outcome` has its entry, and its JSON or its error. It is ignored unless that entry has an open request.
   void OnOutcome(RunOutcome outcome, int64_t now_ms);
+  // A child that has answered with an error says whether it owes a compensation. It is ignored for any other actor.
+  void OnChildOwes(const std::string& child, bool owes);
   // No outcome is under way. Release 0.7 has dropped those that came after a run had failed, and a retry would wait
   // for them.
   void FinishDroppedCalls(int64_t now_ms);
@@ -96,6 +98,8 @@ class RunMachine {
   bool running() const { return stored_.status() == actor::v1::Run::RUNNING && !stored_.deleting(); }
   bool is_new() const { return running() && IsNewRun(stored_); }
   bool needs_replay() const;
+  // Whether it has failed in the middle of a compensation, which a retry can finish, or has a child that has.
+  bool OwesCompensation() const;
   // Whether stored().due_ms has come. A running run then has a timer to finish, and any other must be deleted.
   bool IsDue(int64_t now_ms) const { return stored_.due_ms() != 0 && stored_.due_ms() <= now_ms; }
   void CheckInvariants() const;

@@ -264,6 +264,25 @@ TEST_F(StartedRunTest, ACompensationThatHasFailedCanBeRetried) {
   EXPECT_EQ(Retry(), "");
 }
 
+TEST_F(StartedRunTest, NoRewindDropsAChildThatOwesACompensation) {
+  const std::string child =
+      Replay("commands { make { kind: CHILD name: 'leg' argument_hash: 1 } }" + Call(1)).at(0).target;
+  Answer(0, "");
+  Answer(1, "1");
+  const std::string fail = "commands { fail { error { code: 9 } } }";
+  Replay(fail);
+  machine().OnChildOwes("leg:another", true);
+  EXPECT_FALSE(machine().OwesCompensation());
+  machine().OnChildOwes(child, true);
+  EXPECT_TRUE(machine().OwesCompensation()) << "its own parent must not drop it either";
+  EXPECT_EQ(Describe().entries(0).error().code(), 9);
+  ASSERT_EQ(Retry(/*from_entry=*/1), "");
+  Replay(fail);
+  EXPECT_THAT(Retry(/*from_entry=*/0), HasSubstr(child + ", in which a compensation has failed"));
+  machine().OnChildOwes(child, false);
+  EXPECT_EQ(Retry(/*from_entry=*/0), "");
+}
+
 TEST_F(StartedRunTest, AFullRunRefusesDataButCanStillCompensate) {
   const std::string large = '"' + std::string(400'000, 'x') + '"';
   Replay(Call(0) + Call(1) + Call(2) + "commands { make { entry: 3 kind: SIGNAL name: 'go' } }");

@@ -13,6 +13,8 @@ namespace troupe::durable {
 // The only message in a run's inbox, and the one that brings the outcome of a call or a child.
 inline constexpr char kReplayMessage[] = "replay";
 inline constexpr char kStepDoneMessage[] = "step_done";
+// A child tells its parent whether it owes a compensation, as the JSON true or false.
+inline constexpr char kChildOwesMessage[] = "child_owes";
 
 // In these, `name` is that of the run, and `made` is a call or a child.
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "durable/workflows/run_machine.h"
+#include "durable/workflows/run_names.h"
 #include "support/text.h"
 
 namespace troupe::durable {
@@ -54,6 +55,23 @@ void RunMachine::FinishDroppedCalls(int64_t now_ms) {
   }
 }
 
+void RunMachine::OnChildOwes(const std::string& child, bool owes) {
+  for (uint32_t position = 0; position < log_.entries().size(); ++position) {
+    if (!log_.IsFailedChild(position) || log_.entries()[position].child_owes == owes) continue;
+    if (TargetOf(name_, stored_, *log_.entries()[position].made) != child) continue;
+    pb::RunRecord record;
+    record.mutable_finished()->set_entry(position);
+    record.mutable_finished()->set_json(owes ? "true" : "false");
+    Record(std::move(record));
+  }
+}
+
+bool RunMachine::OwesCompensation() const {
+  if (stored_.status() != actor::v1::Run::FAILED) return false;
+  if (FinalCompensationOf(log_) != nullptr && CheckPlainRetry().ok()) return true;
+  return std::ranges::any_of(log_.entries(), &RunLog::Entry::child_owes);
+}
+
 absl::Status RunMachine::RetryRefusal(const std::string& why) const {
   return absl::FailedPreconditionError(absl::StrCat(Escaped(name_), " cannot be retried: ", why));
 }
@@ -84,6 +102,12 @@ absl::Status RunMachine::CheckRewind(uint32_t from_entry) const {
     const RunLog::Entry& entry = log_.entries()[position];
     if (log_.open_calls().contains(position)) {
       return RetryRefusal(absl::StrCat("entry ", position, ", ", Quoted(entry.made->name()), ", has not finished"));
+    }
+    // No later retry of this run would reach that child.
+    if (entry.child_owes) {
+      return RetryRefusal(absl::StrCat("entry ", position, " is the child ", Escaped(RequestOf(position).target),
+                                       ", in which a compensation has failed; first retry that child without an entry, "
+                                       "or delete it if nothing is owed"));
     }
     // The function would get the old result, although a compensation may have undone the child's work.
     if (!entry.made->child_id().empty() && entry.outcome != nullptr && !entry.outcome->has_error()) {

@@ -42,6 +42,17 @@ actor::v1::Reply RunReplyTo(const actor::v1::Call& call, bool taken) {
   return reply;
 }
 
+// A parent must not rewind past a child that owes a compensation. This follows the child's answer in the outbox, so the
+// parent has the child's error by then. It is sent again whenever it may have changed.
+void TellParentWhetherItOwes(const RunMachine& child, bool owes, Outbox& outbox, const ActorTime& now) {
+  if (child.stored().parent().empty()) return;
+  pb::QueuedMessage message;
+  message.mutable_call()->set_actor(child.stored().parent());
+  message.mutable_call()->set_message(kChildOwesMessage);
+  message.mutable_call()->set_json(owes ? "true" : "false");
+  outbox.Send(std::move(message), now);
+}
+
 }  // namespace
 
 RunDriver::RunDriver(ActorRecord& record, Inbox& inbox, Outbox& outbox)
@@ -114,6 +125,7 @@ void RunDriver::Advance() {
 
 bool RunDriver::DeleteIfExpired(int64_t time_ms) {
   if (machine_->running() || !machine_->IsDue(time_ms)) return false;
+  if (machine_->OwesCompensation()) TellParentWhetherItOwes(*machine_, /*owes=*/false, outbox_, now_);
   BeginSelfDeletion(record_);
   Forget();
   return true;
@@ -175,7 +187,10 @@ std::optional<CallResult> RunDriver::Accept(const pb::OwnerCall& call) {
 
 absl::Status RunDriver::AdmitDelivery(const pb::OwnerCall& delivery) const {
   // The run waits for outcomes, and its parent for the effect of a withdrawal. Neither adds a message or a dead letter.
-  const auto is_awaited = [](const pb::QueuedMessage& each) { return each.response() || each.withdrawal() != 0; };
+  const auto is_awaited = [](const pb::QueuedMessage& each) {
+    // A child's report must not hold up the outcome that it follows.
+    return each.response() || each.withdrawal() != 0 || each.call().message() == kChildOwesMessage;
+  };
   if (!is_run() || std::ranges::all_of(delivery.messages(), is_awaited)) return absl::OkStatus();
   if (record_.head().dead_letters() >= kMaxDeadLetters) {
     return Undelivered(CallError::MAILBOX_FULL,
@@ -205,6 +220,12 @@ absl::Status RunDriver::Handle(pb::QueuedMessage& message, bool was_stored) {
   }
   if (message.response() && method == kStepDoneMessage) {
     ApplyStepDone(*machine_, message.call().json(), time_ms);
+    return absl::OkStatus();
+  }
+  if (method == kChildOwesMessage && !message.sender().empty() && !message.has_tag()) {
+    const bool owed = machine_->OwesCompensation();
+    machine_->OnChildOwes(message.sender(), message.call().json() == "true");
+    if (machine_->OwesCompensation() != owed) TellParentWhetherItOwes(*machine_, !owed, outbox_, now_);
     return absl::OkStatus();
   }
   // An operator has replayed a `replay` that had crashed its workers.
@@ -269,7 +290,9 @@ void RunDriver::Save() {
   if (!HasFinished(run.status()) || !record_.head().has_parent()) return;
   if (run.has_error()) {
     const absl::Status error(static_cast<absl::StatusCode>(run.error().code()), run.error().message());
-    return AnswerParent(error, {.error_type = run.error().type()});
+    AnswerParent(error, {.error_type = run.error().type()});
+    if (machine_->OwesCompensation()) TellParentWhetherItOwes(*machine_, /*owes=*/true, outbox_, now_);
+    return;
   }
   actor::v1::Reply reply;
   reply.set_json(run.result_json());
@@ -297,6 +320,8 @@ void RunDriver::OnEnded() {
   if (status == actor::v1::Run::COMPLETED) ++stats.completed_runs;
   if (status == actor::v1::Run::FAILED) ++stats.failed_runs;
   if (status == actor::v1::Run::CANCELLED) ++stats.cancelled_runs;
+  // A child for which no parent waits has been retried by itself.
+  if (!record_.head().has_parent()) TellParentWhetherItOwes(*machine_, machine_->OwesCompensation(), outbox_, now_);
 }
 
 void RunDriver::AnswerParent(const CallResult& result, const RequestFailure& failure) {
@@ -384,6 +409,9 @@ bool RunDriver::HoldsCommit(bool replay_is_at_host) {
 }
 
 void RunDriver::BeginDeletion() {
+  // A child that is being retried by itself may have owed a compensation when its parent last heard of it.
+  const bool may_owe = machine_->running() ? !record_.head().has_parent() : machine_->OwesCompensation();
+  if (may_owe) TellParentWhetherItOwes(*machine_, /*owes=*/false, outbox_, now_);
   machine_->BeginDeletion();
   if (record_.head().has_parent()) AnswerParent(absl::AbortedError(record_.name() + " was deleted"));
   Save();

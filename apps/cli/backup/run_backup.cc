@@ -57,8 +57,10 @@ ExitCode VerifyPoints(CommandCall call, const std::string& source) {
   JsonObject json;
   if (damage->newest_whole.has_value()) json.Text("newest_whole_point", PointTimeText(*damage->newest_whole));
   const ExitCode code = ReportDamage(call, damage->files, json);
-  call.print.Note(NewestWholePointText(*damage) +
-                  "\n  delete a damaged file and restart the backup; new points then no longer depend on it");
+  call.print.Note(damage->newest_whole == catalog->entries().back().time
+                      ? "the newest restore point is whole; the damage is reported until the older ones expire"
+                      : NewestWholePointText(*damage) +
+                            "\n  delete a damaged file and restart the backup; new points then no longer depend on it");
   return code;
 }
 
@@ -71,7 +73,9 @@ ExitCode VerifyBackup(CommandCall call) {
   if (!backup.ok()) return FilesFailed(call, backup.status());
   const std::vector<absl::Status> damage = CheckBackupFiles(call, *backup);
   if (call.print.interrupted()) return call.print.Interrupted();
-  return damage.empty() ? PrintBackupSummary(call.print, "intact:", backup->manifest()) : ReportDamage(call, damage);
+  if (!damage.empty()) return ReportDamage(call, damage);
+  return PrintBackupSummary(call.print, "intact:", backup->manifest(),
+                            {.point_in_time = source != "-", .shows_time = source != "-"});
 }
 
 ExitCode ListRestorePoints(CommandCall call) {

@@ -44,9 +44,11 @@ class Exporter {
     };
     const absl::StatusOr<BackupReader> backup = OpenBackup(call_, source, is_wanted);
     if (!backup.ok()) return FilesFailed(call_, backup.status());
+    bool found = false;
     const auto print = [&](BackupReader::Keys keys) {
       for (BackupApi::Key& key : keys) {
         if (!is_wanted(SystemKind::kNone, key.key)) continue;
+        found = true;
         Print({.key = std::move(key.key), .value = std::move(key.value), .ttl = absl::Milliseconds(key.ttl_ms)});
       }
       return call_.print.interrupted() ? absl::CancelledError("interrupted") : absl::OkStatus();
@@ -57,6 +59,7 @@ class Exporter {
     for (const BackupFile& bucket : backup->manifest().buckets()) {
       if (read.ok()) read = backup->ReadKeys(bucket, print);
     }
+    if (read.ok() && !found) call_.print.Note("warning: the backup has no such key; --at chooses an earlier point");
     return read.ok() ? ExitCode::kDone : FilesFailed(call_, read);
   }
 

@@ -22,6 +22,7 @@
 #include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/revision_floor.h"
+#include "kvstore/keyspace/slots.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -89,7 +90,7 @@ absl::StatusOr<bool> CheckForKeys(CommandCall call) {
   if (!page.ok()) return page.status();
   // The new cluster's backup may be running already.
   const bool has_keys = std::ranges::any_of(
-      page->entries, [](const auto& entry) { return !entry.key.starts_with(kRepositoryLockPrefix); });
+      page->entries, [](const auto& entry) { return !TagOf(entry.key).starts_with(kRepositoryLockPrefix); });
   if (!has_keys || AddsToCluster(call)) return has_keys;
   return absl::AlreadyExistsError(
       "the cluster has keys already, and a backup is restored into an empty one; to resume an interrupted restore, "

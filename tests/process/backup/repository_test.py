@@ -39,6 +39,7 @@ class PointsTest(RepositoryCase):
         pipe = f"{node.CLI} export config/ --backup={self.backup} --at={first} | {troupe} import -"
         subprocess.run(["bash", "-o", "pipefail", "-c", pipe], check=True, env=node.clean_environment())
         self.assertEqual([self.troupe(n1, "get", key) for key in ("config/a", "other")], ["1\n", "new\n"])
+        self.assertIn("the backup has no such key", self.troupe(n1, "export", "config/", f"--backup={self.backup}"))
 
     def test_a_point_costs_as_much_as_its_changes(self):
         n1 = self.start_node()
@@ -156,6 +157,8 @@ class ErrorsTest(RepositoryCase):
             self.assertLess(before, set(self.backup.iterdir()))
             self.assertEqual(self.exported(self.n1)["key"], "3")
             self.assertEqual(self.summary(self.n1, "backup", self.backup)["copied_shards"], 0)
+            said = self.troupe(self.n1, "backup", "verify", self.backup, code=6)
+            self.assertIn("the newest restore point is whole", said)
 
     def test_a_wrong_time_or_flag_is_explained(self):
         for words, says in (
@@ -169,7 +172,7 @@ class ErrorsTest(RepositoryCase):
             ("backup rclone:bucket", "write rclone:REMOTE:PATH"),
             ("backup rclone::s3,secret_access_key=secret:bucket", "its settings belong in `rclone config`"),
             ("backup rclone:unknown:bucket", "didn't find section in config file"),
-            ("backup list REPO/nothing", "holds no finished backup"),
+            ("backup list REPO/nothing", "holds no finished backup: it does not exist"),
         ):
             self.assertIn(says, self.troupe(self.n1, *words.replace("REPO", str(self.backup)).split(), code=2))
         with self.variables(PATH=self.directory):
@@ -192,7 +195,7 @@ class ErrorsTest(RepositoryCase):
         limited = ["env", "--ignore-signal=XFSZ", "prlimit", "--fsize=100000"]
         command = [*limited, node.CLI, "--endpoint=" + self.n1.address, "backup", self.backup, "--keep=1s"]
         done = subprocess.run(command, capture_output=True, text=True, env=node.clean_environment(), check=False)
-        self.assertRegex(f"{done.returncode} {done.stderr}", "^5 .*cannot write .*data: File too large")
+        self.assertRegex(f"{done.returncode} {done.stderr}", "^5 .*cannot write .*data: File too large\n.*lower --keep")
         self.assertEqual(set(self.backup.iterdir()), before)
         self.assertEqual(self.summary(self.n1, "backup", self.backup)["changed_rows"], 1)
 

@@ -31,8 +31,8 @@ class DirectoryDestination final : public Destination {
   absl::StatusOr<Sizes> List() override {
     std::error_code error;
     if (std::filesystem::is_regular_file(name(), error)) {
-      return absl::FailedPreconditionError(
-          absl::StrCat(name(), " is a file, not a backup directory; pass an archive on standard input: - <", name()));
+      return absl::FailedPreconditionError(absl::StrCat(
+          name(), " is a file, not a backup directory; to read an archive, use standard input: - <", name()));
     }
     Sizes sizes;
     for (std::filesystem::directory_iterator entry(name(), error), end; !error && entry != end;

@@ -107,8 +107,11 @@ absl::StatusOr<PointCatalog> PointCatalog::Read(const Repository& repository) {
   if (read.ok() && repository.has_plain_backup()) read = catalog.AddPlainBackup();
   if (!read.ok()) return read;
   if (catalog.entries_.empty()) {
-    return absl::NotFoundError(absl::StrCat(repository.destination().name(),
-                                            " holds no finished backup; if one was interrupted, run it again"));
+    return absl::NotFoundError(
+        absl::StrCat(repository.destination().name(), " holds no finished backup",
+                     repository.files().empty()
+                         ? ": it does not exist, or shows no files; check the path, and any password in rclone"
+                         : "; check the path, or if a backup was interrupted, run it again"));
   }
   std::ranges::stable_sort(catalog.entries_, {}, &Entry::time);
   return catalog;

@@ -100,6 +100,8 @@ ExitCode RepositoryBackup::AddPoint() {
     call_.print.Note("deleted the restore points that are older than the new --keep; trying again");
     code = StorePoint(gaps);
   }
+  if (!open_ && !call_.print.interrupted())
+    call_.print.Note("  if the repository is full, enlarge it or lower --keep; the newest seven points always stay");
   if (code == ExitCode::kDone && absl::Now() >= next_maintenance_) Maintain();
   return code;
 }
@@ -242,11 +244,11 @@ void RepositoryBackup::Maintain() {
 void RepositoryBackup::SpaceOutCopies(uint32_t shards_without_notes) {
   pause_ = shards_without_notes == 0 ? interval_ : std::max(interval_, std::min(2 * pause_, kMaxPauseBetweenCopies));
   if (shards_without_notes == 0) return;
-  call_.print.Note(absl::StrCat("warning: copied ", Counted(shards_without_notes, "shard", "shards"),
-                                " in full, for lack of change notes: ",
-                                tracking_.ok() ? "they had grown too large, or a disk needed their space"
-                                               : Escaped(std::string(tracking_.message())),
-                                "; the next point follows in ", DurationText(pause_)));
+  call_.print.Note(absl::StrCat(
+      "warning: copied ", Counted(shards_without_notes, "shard", "shards"), " in full, for lack of change notes: ",
+      tracking_.ok() ? "they had grown too large, a disk needed their space, or `backup forget` has run"
+                     : Escaped(std::string(tracking_.message())),
+      "; the next point follows in ", DurationText(pause_)));
 }
 
 ExitCode RepositoryBackup::RepositoryFailed(const absl::Status& error) {

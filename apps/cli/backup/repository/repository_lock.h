@@ -15,7 +15,7 @@
 
 namespace troupe {
 
-// The keys of the locks in the cluster begin so.
+// The names of the cluster's locks begin so. A lock's name is the tag of its keys.
 inline constexpr char kRepositoryLockPrefix[] = "troupe-backup/";
 
 class RepositoryLock {

@@ -11,6 +11,7 @@ import node
 import routed_network
 
 NAMES = ("db1", "db2", "db3")
+HOSTS = range(1, 7)
 
 
 class StaleNamesTest(node.NodeTest):
@@ -18,6 +19,9 @@ class StaleNamesTest(node.NodeTest):
         claims.require_tmpfs()
         super().setUp()
         self.network = routed_network.Network(self)
+        self.certs = pathlib.Path(self.directory, "certs")
+        subprocess.run([node.CLI, "certs", self.certs, *NAMES, *(f"--host=10.0.{host}.2" for host in HOSTS)],
+                       check=True, capture_output=True, env=node.clean_environment())
         self.hosts = {}
         self.places = {}  # by node: the number of its host
         self.by_name = {name: self.node(name) for name in NAMES}
@@ -25,6 +29,10 @@ class StaleNamesTest(node.NodeTest):
             self.start_on(number, name)
         self.await_synced(*NAMES)
         self.troupe("db1", "set", "a", "kept")
+
+    def tls_flags(self, name):
+        return [f"--tls-ca={self.certs}/ca.crt", f"--tls-cert={self.certs}/{name}.crt",
+                f"--tls-key={self.certs}/{name}.key"]
 
     def start_on(self, number, name, seeds=NAMES):
         """Whatever the node's host is, the names lead to the hosts 1 to 3."""
@@ -34,13 +42,13 @@ class StaleNamesTest(node.NodeTest):
                 self.network.add_host(number), pathlib.Path(self.directory, f"{number}.hosts"), lines)
         self.places[name] = number
         self.by_name[name].start(f"--advertise={name}:7101", "--join=" + ",".join(seed + ":7101" for seed in seeds),
-                                 "--bootstrap-expect=3", "--metrics-listen=[::]:7401", listen="[::]:7101",
-                                 tracer=self.hosts[number], await_ready=False)
+                                 "--bootstrap-expect=3", "--metrics-listen=[::]:7401", *self.tls_flags(name),
+                                 listen="[::]:7101", tracer=self.hosts[number], await_ready=False)
 
     def stop(self, name):
         """As in Kubernetes, the address then drops all packets."""
         self.by_name[name].stop()
-        for source in range(1, 7):
+        for source in HOSTS:
             self.network.drop(source, self.places[name])
 
     def await_synced(self, *names):
@@ -56,8 +64,9 @@ class StaleNamesTest(node.NodeTest):
             node.wait_until(f"{name} is synced", lambda name=name: synced(name))
 
     def troupe(self, name, *arguments):
-        done = subprocess.run([node.CLI, f"--endpoint=10.0.{self.places[name]}.2:7101", *arguments], check=False,
-                              capture_output=True, text=True, env=node.clean_environment(), timeout=2 * node.DEADLINE)
+        done = subprocess.run([node.CLI, f"--endpoint=10.0.{self.places[name]}.2:7101", *self.tls_flags("admin"),
+                               *arguments], check=False, capture_output=True, text=True,
+                              env=node.clean_environment(), timeout=2 * node.DEADLINE)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 

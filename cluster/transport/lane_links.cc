@@ -76,7 +76,7 @@ absl::StatusOr<uint64_t> LaneLinks::Send(const std::string& peer, std::string fr
     MutexLock lock(mutex_);
     if (!running_) return absl::UnavailableError(absl::StrCat("no way to ", peer, ": this node has no network now"));
     if (peer == self_.address) return absl::InvalidArgumentError("a node does not send to itself");
-    Link* link = FindOrAdd(LinkFor(peer));
+    Link* link = LinkFor(peer);
     if (link == nullptr) return absl::ResourceExhaustedError("too many peers");
     if (link->stream == nullptr && EventLoop::Now() < link->redial_at) return absl::UnavailableError(link->failure);
     number = ++last_number_;

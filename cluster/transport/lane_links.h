@@ -197,9 +197,9 @@ class LaneLinks {
   // The other end of that question: the IP address, if this lane has a connection with `sought`.
   std::optional<std::string> LocationFor(const RemotePeer& asker, const std::string& sought) const
       TROUPE_REQUIRES(mutex_);
-  // The key of the link that takes frames for `address`. Gossip keeps calling a seed that is only another name for a
-  // connected peer. A new stream for that name would replace the peer's, and lose the frames that are under way.
-  const std::string& LinkFor(const std::string& address) const TROUPE_REQUIRES(mutex_);
+  // Like FindOrAdd, for a frame to `address`. Gossip keeps calling a seed that is only another name for a connected
+  // peer. A new stream for that name would replace the peer's, and lose the frames that are under way.
+  Link* LinkFor(const std::string& address) TROUPE_REQUIRES(mutex_);
   // The stream in use on which the node that advertises `peer` has answered; null if there is none.
   const Stream* OpenStreamOf(const std::string& peer) const TROUPE_REQUIRES(mutex_);
   // The peer has accepted our stream.

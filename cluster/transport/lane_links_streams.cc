@@ -124,12 +124,12 @@ std::optional<std::string> LaneLinks::LocationFor(const RemotePeer& asker, const
   return ip;
 }
 
-const std::string& LaneLinks::LinkFor(const std::string& address) const {
-  if (lane_ != Lane::kControl || links_.contains(address)) return address;
+LaneLinks::Link* LaneLinks::LinkFor(const std::string& address) {
+  if (lane_ != Lane::kControl || links_.contains(address)) return FindOrAdd(address);
   for (const auto& [peer, way] : ways_) {
-    if (way.address == address && OpenStreamOf(peer) != nullptr) return peer;
+    if (way.address == address && OpenStreamOf(peer) != nullptr) return &links_.at(peer);
   }
-  return address;
+  return FindOrAdd(address);
 }
 
 const LaneLinks::Stream* LaneLinks::OpenStreamOf(const std::string& peer) const {

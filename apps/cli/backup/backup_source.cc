@@ -13,7 +13,8 @@
 namespace troupe {
 namespace {
 
-absl::StatusOr<BackupReader> OpenRestorePoint(CommandCall call, const std::string& source, const RowFilter& filter) {
+absl::StatusOr<BackupReader> OpenRestorePoint(CommandCall call, const std::string& source,
+                                              const PointRowFilter& filter) {
   Repository repository(DestinationOf(call, source));
   const absl::StatusOr<PointCatalog> catalog = ReadCatalog(repository);
   if (!catalog.ok()) return catalog.status();
@@ -55,7 +56,7 @@ absl::Status CheckBackupSource(CommandCall call, const std::string& source) {
   return absl::InvalidArgumentError("standard input is a terminal; pipe or redirect an archive into the command");
 }
 
-absl::StatusOr<BackupReader> OpenBackup(CommandCall call, const std::string& source, const RowFilter& filter) {
+absl::StatusOr<BackupReader> OpenBackup(CommandCall call, const std::string& source, const PointRowFilter& filter) {
   const bool piped = source == "-";
   if (piped) call.print.console().values = nullptr;
   absl::StatusOr<BackupReader> backup =

@@ -21,7 +21,8 @@ absl::StatusOr<PointTime> ChosenTime(const Invocation& invocation);
 // Whether `source` and --at can name a backup to read. The functions below need that.
 absl::Status CheckBackupSource(CommandCall call, const std::string& source);
 // A filter is a hint: the backup may have other rows too.
-absl::StatusOr<BackupReader> OpenBackup(CommandCall call, const std::string& source, const RowFilter& filter = nullptr);
+absl::StatusOr<BackupReader> OpenBackup(CommandCall call, const std::string& source,
+                                        const PointRowFilter& filter = nullptr);
 
 // Lists the repository first.
 absl::StatusOr<PointCatalog> ReadCatalog(Repository& repository);

@@ -56,8 +56,8 @@ class MergedPoint final : public BackupWriter {
 
 class PointMerger {
  public:
-  PointMerger(const Repository& repository, const NamedPoint& point, const RowFilter& filter, ProgressLine& progress,
-              MergedPoint& merged)
+  PointMerger(const Repository& repository, const NamedPoint& point, const PointRowFilter& filter,
+              ProgressLine& progress, MergedPoint& merged)
       : repository_(repository), point_(point), filter_(filter), progress_(progress), merged_(merged) {}
 
   absl::Status SortRows() {
@@ -154,7 +154,7 @@ class PointMerger {
 
   const Repository& repository_;
   const NamedPoint& point_;
-  const RowFilter& filter_;
+  const PointRowFilter& filter_;
   ProgressLine& progress_;
   MergedPoint& merged_;
   std::map<std::string, bool, std::less<>> open_keyspaces_;  // by the newest head of each
@@ -162,8 +162,8 @@ class PointMerger {
 
 }  // namespace
 
-absl::StatusOr<BackupReader> MergePoint(const Repository& repository, const NamedPoint& point, const RowFilter& filter,
-                                        ProgressLine& progress) {
+absl::StatusOr<BackupReader> MergePoint(const Repository& repository, const NamedPoint& point,
+                                        const PointRowFilter& filter, ProgressLine& progress) {
   absl::StatusOr<LocalFile> scratch = LocalFile::CreateInTmpdir();
   if (!scratch.ok()) return scratch.status();
   const auto merged = std::make_shared<MergedPoint>(*std::move(scratch));

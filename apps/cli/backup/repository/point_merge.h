@@ -15,11 +15,11 @@
 namespace troupe {
 
 // Selects the rows that a command needs, so that the others take no space in TMPDIR. Null selects all.
-using RowFilter = std::function<bool(SystemKind kind, std::string_view key)>;
+using PointRowFilter = std::function<bool(SystemKind kind, std::string_view key)>;
 
 // Every file is checked before this returns.
-absl::StatusOr<BackupReader> MergePoint(const Repository& repository, const NamedPoint& point, const RowFilter& filter,
-                                        ProgressLine& progress);
+absl::StatusOr<BackupReader> MergePoint(const Repository& repository, const NamedPoint& point,
+                                        const PointRowFilter& filter, ProgressLine& progress);
 
 }  // namespace troupe
 

@@ -190,14 +190,17 @@ def deploy_tool(job: Job, name: str) -> str | None:
 
 
 def deploy(job: Job, package: str) -> None:
-    """Makes the packages with the command `package`. Installs and runs them, the image and the manifests."""
+    """Makes the packages with the command `package`. Installs and runs them, the image and the chart."""
     if not (root := deploy_tool(job, "root")) or not (image_root := deploy_tool(job, "image_root")):
         return
     with job.line("package", package):
         if not job.check("package", *package.split(), progress=RUN_PROGRESS, cases=0):
             return
         job.check("imports", "tests/sdk_packages_test.sh")
-    process_tests("deploy_packages", "deploy_containers")(job, "deploy", DEBIAN_ROOT=root, IMAGE_ROOT=image_root)
+    # Without Helm, the chart's commands cannot be rendered, but those of the image and of Compose still run.
+    programs = deploy_tool(job, "kubernetes")
+    tests = process_tests("deploy_packages", "deploy_containers", *(["deploy_pods"] if programs else []))
+    tests(job, "deploy", DEBIAN_ROOT=root, IMAGE_ROOT=image_root, KUBERNETES_TOOLS=programs or "")
     if glibc := deploy_tool(job, "glibc"):
         process_tests("deploy_glibc")(job, "tarball", OLD_GLIBC=glibc)
     if actionlint := deploy_tool(job, "actionlint"):

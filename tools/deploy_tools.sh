@@ -6,7 +6,7 @@
 #   deploy_tools.sh DIR debian13     a Debian 13 root file system with Git, in which ./run long debian13 builds
 #   deploy_tools.sh DIR podman       a Debian 12 root file system with Git and Podman, but no compiler and no sudo
 #   deploy_tools.sh DIR compose      the program docker-compose
-#   deploy_tools.sh DIR kubernetes   the directory with kube-apiserver, kubectl, etcd and docker-compose
+#   deploy_tools.sh DIR kubernetes   the directory with kube-apiserver, kubectl, helm, etcd and docker-compose
 #   deploy_tools.sh DIR glibc        a conda prefix with AlmaLinux 9's glibc 2.34, GCC 11's libgcc_s and time zones
 #   deploy_tools.sh DIR seaweedfs    the program weed, an S3 server
 #   deploy_tools.sh DIR actionlint   the linter for GitHub's workflows
@@ -72,7 +72,7 @@ case $2 in
     echo "$path/bin/docker-compose"
     ;;
   kubernetes)
-    from_conda kubernetes-1.34 kubernetes-server=1.34 kubernetes-client=1.34 etcd docker-compose
+    from_conda kubernetes-1.34-helm-4 kubernetes-{server,client}=1.34 kubernetes-helm=4 etcd docker-compose
     echo "$path/bin"
     ;;
   seaweedfs)

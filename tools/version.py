@@ -12,8 +12,8 @@ PREFIXES = {
     "clients/python/pyproject.toml": r'^version = "',
     "clients/typescript/package-lock.json": r'"name": "@troupe/client",\s+"version": "',
     "clients/typescript/package.json": r'^  "version": "',
-    "deploy/kubernetes/kustomization.yaml": r"newTag: ",
-    "docs/operating/deployment.md": r"registry\.example\.com/troupe:",
+    "deploy/helm/troupe/Chart.yaml": r"^(?:version|appVersion): ",
+    "docs/operating/kubernetes.md": r"registry\.example\.com/troupe:",
     "docs/operating/monitoring.md": r"^Node .*, version ",
 }
 

@@ -54,7 +54,7 @@ class VersionToolTest(ScratchTest):
             lock["version"] = lock["packages"][""]["version"] = version
             self.assertEqual(json.loads(files["clients/typescript/package-lock.json"]), lock)
             self.assertIn(f"\nversion: {version}\n", files["clients/dart/pubspec.yaml"])
-            self.assertIn(f"newTag: {version}\n", files["deploy/kubernetes/kustomization.yaml"])
+            self.assertIn(f"\nversion: {version}\nappVersion: {version}\n", files["deploy/helm/troupe/Chart.yaml"])
 
     def test_a_malformed_version_is_rejected(self) -> None:
         for text in ("", "1.2\n", "v1.2.3\n", "1.02.3\n", "1.2.3~dev\n", "1.2.3\n\n"):

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import host
 import symbol_versions
+from chart import pack_chart
 from demo import add_demo
 from headers import installed_headers
 from host import DebianPackage, output_of
@@ -206,7 +207,8 @@ def main(node: Path, sdks: list[Path]) -> None:
     dist.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="troupe-package.") as scratch:
         packager = Packager(Path(scratch), timestamp, node)
-        files = [packager.programs_deb(), packager.library_deb(), packager.tarball(), *sdks]
+        files = [packager.programs_deb(), packager.library_deb(), packager.tarball(),
+                 pack_chart(CHECKOUT / "deploy/helm/troupe", Path(scratch), packager.version, timestamp), *sdks]
         # Patterns such as dist/troupe_*.deb must not match an earlier version.
         for pattern in ("troupe_*.deb", "libtroupe-dev_*.deb", "troupe-*.tar.gz", "troupe_*.whl", "troupe-*.tgz"):
             for earlier in dist.glob(pattern):

@@ -1,21 +1,20 @@
-"""Validates the Kubernetes manifests with a real API server, and the Compose file with Docker Compose."""
+"""Validates the rendered Helm chart with a real API server, and the Compose file with Docker Compose."""
 
 import json
 import os
 import re
 import secrets
 import shlex
-import shutil
 import threading
 from pathlib import Path
 
 import node
 import sandbox
 import yaml
+from helm_chart import CHART, REQUIRED, render
 from sandbox import CHECKOUT, run
 
 TOOLS = Path(os.environ["KUBERNETES_TOOLS"])
-MANIFESTS = CHECKOUT / "deploy/kubernetes"
 
 
 def setUpModule():
@@ -53,21 +52,38 @@ class ManifestsTest(sandbox.SandboxTest):
                         lambda: sandbox.attempt(*kubectl, "get", "--raw=/readyz").returncode == 0, 180)
         return [*kubectl, "--namespace=troupe", "--warnings-as-errors"]
 
+    def create_namespace(self, kubectl: list) -> None:
+        run(*kubectl, "create", "namespace", "troupe")
+        run(*kubectl, "label", "namespace", "troupe",
+            *(f"pod-security.kubernetes.io/{mode}=restricted" for mode in ("enforce", "warn")))
+
     def test_the_api_server_accepts_the_manifests_and_rejects_planted_errors(self):
         kubectl = self.start_api_server()
-        apply = [*kubectl, "apply", "--server-side", "--validate=strict"]
-        run(*apply, "--filename", MANIFESTS / "namespace.yaml")
-        run(*apply, "--kustomize", MANIFESTS)
-        run(*apply, "--filename=-", stdin=run(MANIFESTS / "tls-secret.sh", self.certs))
+        apply = [*kubectl, "apply", "--server-side", "--validate=strict", "--filename=-"]
+        self.create_namespace(kubectl)
+        run(*apply, stdin=yaml.safe_dump_all(render(REQUIRED).values()))
+        run(*apply, stdin=run(CHART / "scripts/tls-secret.sh", self.certs))
         self.assertEqual(
             run(*kubectl, "get", "statefulsets,services,poddisruptionbudgets,secrets", "--output=name").split(),
-            ["statefulset.apps/troupe", "service/troupe", "service/troupe-peers", "poddisruptionbudget.policy/troupe",
-             "secret/troupe-tls"])
+            ["statefulset.apps/troupe", "service/troupe", "service/troupe-peers",
+             *(f"service/troupe-seed-{ordinal}" for ordinal in range(3)), "poddisruptionbudget.policy/troupe",
+             "secret/troupe-admin", "secret/troupe-tls"])
+        everything = {
+            **REQUIRED, "backup": {"destination": "rclone:s3:acme/troupe", "existingSecret": "storage"},
+            "networkPolicy": {"enabled": True, "clients": [{"podSelector": {}}], "metrics": [{"podSelector": {}}]},
+            "spread": {"machines": "preferred", "zones": "required"}, "nodeSelector": {"pool": "data"},
+            "nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]},
+            "tolerations": [{"operator": "Exists"}], "podLabels": {"team": "a"}, "podAnnotations": {"note": "b"},
+            "extraArgs": ["--replace-after=15m"], "extraEnv": [{"name": "TZ", "value": "UTC"}],
+        }
+        for mode in "maintenance", "restore", "serve":
+            run(*apply, "--dry-run=server", stdin=yaml.safe_dump_all(
+                render({**everything, "mode": mode}, "--no-hooks").values()))
 
         # No controller runs, so this creates the pod as the StatefulSet's would. Only pods are held to the level.
         run(*kubectl, "create", "serviceaccount", "default")
         template = json.loads(run(*kubectl, "get", "statefulset/troupe", "--output=json"))["spec"]["template"]
-        template["metadata"]["name"] = "troupe-0"
+        template["metadata"]["name"] = template["metadata"]["labels"]["statefulset.kubernetes.io/pod-name"] = "troupe-0"
         template["spec"]["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "data-troupe-0"}})
         pod = yaml.safe_dump({"apiVersion": "v1", "kind": "Pod", **template})
         create = [*kubectl, "create", "--validate=strict", "--filename=-"]
@@ -79,14 +95,16 @@ class ManifestsTest(sandbox.SandboxTest):
             self.assertEqual(rejected.returncode, 1)
             self.assertIn(error, rejected.stderr)
         run(*create, stdin=pod)
-        run(*apply, "--filename", MANIFESTS / "backup-volume.yaml", "--filename", MANIFESTS / "backup-cronjob.yaml")
-        job = json.loads(run(*kubectl, "get", "cronjob/troupe-backup", "--output=json"))["spec"]["jobTemplate"]["spec"]
-        self.assertEqual(job["podReplacementPolicy"], "Failed")
-        job["template"]["metadata"]["name"] = "troupe-backup"
-        run(*create, stdin=yaml.safe_dump({"apiVersion": "v1", "kind": "Pod", **job["template"]}))
+        objects = render(everything)
+        for name in "Deployment/troupe-cli", "Deployment/troupe-backup", "Job/troupe-check":
+            template = objects[name]["spec"]["template"]
+            template["metadata"]["name"] = objects[name]["metadata"]["name"]
+            run(*create, stdin=yaml.safe_dump({"apiVersion": "v1", "kind": "Pod", **template}))
         for service in json.loads(run(*kubectl, "get", "services", "--output=json"))["items"]:
             selector = ",".join(f"{name}={value}" for name, value in service["spec"]["selector"].items())
-            self.assertEqual(run(*kubectl, "get", "pods", f"--selector={selector}", "--output=name"), "pod/troupe-0\n")
+            of_another_pod = service["metadata"]["name"] in ("troupe-seed-1", "troupe-seed-2")
+            self.assertEqual(run(*kubectl, "get", "pods", f"--selector={selector}", "--output=name"),
+                             "" if of_another_pod else "pod/troupe-0\n")
 
     def start_kubelet(self, kubectl: list, down: set[str]) -> None:
         """Reports each pod as ready for a long time, unless its name is in `down`. No container runs."""
@@ -107,17 +125,17 @@ class ManifestsTest(sandbox.SandboxTest):
         self.addCleanup(thread.join)
         self.addCleanup(stopped.set)
 
-    def test_no_pod_is_replaced_while_another_is_down_or_the_cluster_is_unhealthy(self):
+    def test_with_on_delete_no_pod_is_replaced_while_another_is_down_or_the_cluster_is_unhealthy(self):
         kubectl = self.start_api_server()
         self.spawn("kube-controller-manager", [
             TOOLS / "kube-controller-manager", f"--kubeconfig={self.kubeconfig}", "--leader-elect=false",
             "--secure-port=0", "--controllers=statefulset,serviceaccount",
         ])
-        run(*kubectl, "apply", "--filename", MANIFESTS / "namespace.yaml")
-        # The StatefulSet starts with the default strategy, as it did in earlier manifests.
-        earlier = yaml.safe_load((MANIFESTS / "statefulset.yaml").read_text())
-        earlier["spec"].pop("updateStrategy", None)
-        run(*kubectl, "apply", "--filename=-", stdin=yaml.safe_dump(earlier))
+        self.create_namespace(kubectl)
+        helm = [TOOLS / "helm", f"--kubeconfig={self.kubeconfig}", "--namespace=troupe", "upgrade", "--install",
+                "troupe", CHART, "--values=-", "--no-hooks"]
+        # The StatefulSet starts with the default strategy.
+        run(*helm, "--set=image.tag=earlier", stdin=json.dumps(REQUIRED))
         down = {"troupe-0"}
         self.start_kubelet(kubectl, down)
 
@@ -127,19 +145,19 @@ class ManifestsTest(sandbox.SandboxTest):
         def updated() -> list[str]:
             pods = json.loads(run(*kubectl, "get", "pods", "--output=json"))["items"]
             self.assertEqual(len(pods), 3)
-            return [pod["metadata"]["name"] for pod in pods if pod["spec"]["containers"][0]["image"] != "troupe"]
+            return [pod["metadata"]["name"] for pod in pods if "earlier" not in pod["spec"]["containers"][0]["image"]]
 
         await_status("availableReplicas", 2)
-        run(*kubectl, "apply", "--kustomize", MANIFESTS)  # with another image
+        run(*helm, "--set=updateStrategy=OnDelete", stdin=json.dumps(REQUIRED))  # with another image
         await_status("observedGeneration", 2)
         self.assertEqual(updated(), [])
 
-        # The forwarded address is the pod's name, and `troupe status` fails for the pods in the file "unhealthy".
+        # `kubectl exec` runs its command here, and `troupe status` fails for the pods in the file "unhealthy".
         tools = sandbox.new_directory()
         for name, script in {
-            "kubectl": '[ "$2" != port-forward ] || { echo "Forwarding from ${4#pod/} -> 7101"; exec sleep 600; }\n'
+            "kubectl": '[ "$2 $3" != "exec deploy/troupe-cli" ] || { shift 4; exec "$@"; }\n'
                        f'exec {shlex.join(map(str, kubectl))} "$@"',
-            "troupe": f'cd {tools}; echo "$*" >>asked; ! grep -qx "${{1#--endpoint=}}" unhealthy',
+            "troupe": f'cd {tools}; echo "$*" >>asked; pod=${{1#--endpoint=}}; ! grep -qx "${{pod%%.*}}" unhealthy',
         }.items():
             (tools / name).write_text(f"#!/bin/sh\n{script}\n")
             (tools / name).chmod(0o755)
@@ -147,7 +165,7 @@ class ManifestsTest(sandbox.SandboxTest):
         def restart(timeout: str, unhealthy: str = "") -> tuple[int, list[str]]:
             (tools / "unhealthy").write_text(unhealthy)
             (tools / "asked").write_text("")
-            done = sandbox.attempt(MANIFESTS / "rolling-restart.sh", "troupe", timeout,
+            done = sandbox.attempt(CHART / "scripts/rolling-restart.sh", "troupe", timeout,
                                    env={"PATH": f"{tools}:{sandbox.PATH}"})
             return done.returncode, updated()
 
@@ -161,7 +179,8 @@ class ManifestsTest(sandbox.SandboxTest):
         self.assertEqual(restart("90s", unhealthy="troupe-2"), (1, ["troupe-2"]))
         self.assertEqual(restart("90s"), (0, ["troupe-0", "troupe-1", "troupe-2"]))
         self.assertEqual((tools / "asked").read_text().splitlines(),
-                         [f"--endpoint=troupe-{i} --timeout=90s status --wait=healthy" for i in (0, 2, 1, 0)])
+                         [f"--endpoint=troupe-{i}.troupe-peers.troupe.svc:7101 --timeout=90s status --wait=healthy"
+                          for i in (0, 2, 1, 0)])
 
     def test_docker_compose_accepts_the_file_and_rejects_a_planted_error(self):
         text = (CHECKOUT / "deploy/compose.yaml").read_text()
@@ -185,12 +204,10 @@ class ManifestsTest(sandbox.SandboxTest):
                 [build] = (service["build"] for service in services.values() if "build" in service)
                 self.assertEqual(Path(build["context"]).exists(), not name)
 
-    def test_kustomize_and_the_dockerfile_give_each_image_its_registry(self) -> None:
-        copy = shutil.copytree(MANIFESTS, sandbox.new_directory() / "manifests")
-        kustomization = copy / "kustomization.yaml"
-        kustomization.write_text(kustomization.read_text().replace("# - backup-cronjob", "- backup-cronjob"))
-        images = re.findall(r"(?m)^[ -]*image: ([^:\s]+)", run(TOOLS / "kubectl", "kustomize", copy))
-        self.assertEqual(images, ["registry.example.com/troupe"] * 2)
+    def test_the_chart_and_the_dockerfile_give_each_image_its_registry(self) -> None:
+        objects = render({**REQUIRED, "backup": {"destination": "rclone:s3:acme/troupe"}})
+        images = re.findall(r"(?m)^[ -]*image: ([^:\s]+)", yaml.safe_dump(objects))
+        self.assertEqual(images, ["registry.example.com/troupe"] * 4)
 
         dockerfile = (CHECKOUT / "deploy/Dockerfile").read_text()
         stages = {"scratch", *re.findall(r"(?m)^FROM \S+ AS (\S+)", dockerfile)}

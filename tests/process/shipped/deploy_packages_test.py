@@ -116,7 +116,7 @@ class PackagesTest(sandbox.SandboxTest):
         self.check_demo(root, "try")
 
     def test_the_checksums_cover_all_packages(self):
-        self.assertEqual(run("sha256sum", "--check", "SHA256SUMS", cwd=DIST).count(": OK"), 5)
+        self.assertEqual(run("sha256sum", "--check", "SHA256SUMS", cwd=DIST).count(": OK"), 6)
 
     def test_the_deb_runs_a_cluster(self):
         ROOTS["deb"].run("install", "-d", "-o", "troupe", "/srv/troupe")

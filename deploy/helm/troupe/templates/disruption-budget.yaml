@@ -2,11 +2,9 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: troupe
-  labels:
-    app.kubernetes.io/name: troupe
+  {{- include "troupe.metadata" (list . "") | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      app.kubernetes.io/name: troupe
+      {{- include "troupe.selector" . | nindent 6 }}

@@ -17,6 +17,7 @@ from job import CORES, RUN_PROGRESS, Job, log_of
 GENERATED_HEADERS = "kind(genrule, //proto/...) + kind(_protoc, //...)"
 # This also builds every other target, for links.py.
 BENCHMARK_TESTS = Tests("opt", tags="bench", flags=("--nobuild_tests_only",))
+HELM_CASES = "drain takeover upgrade scale power deletion restore recovery trial".split()
 
 
 def checks(summary: str, commands: dict[str, str], needs: dict[str, str] | None = None) -> Callable[[Job], None]:
@@ -180,8 +181,13 @@ def kubernetes(job: Job) -> None:
         process_tests("etcd_storage")(job, STORAGE_TESTS=tests)
 
 
+def unpacked_packages(job: Job, group: str) -> str | None:
+    return job.install("unpack", "tools/unpack_packages.sh", f"{job.cache}/{group}", group,
+                       needs="current package lists")
+
+
 def proxies(job: Job) -> None:
-    if root := job.install("unpack", "tools/unpack_proxies.sh", f"{job.cache}/proxies", needs="current package lists"):
+    if root := unpacked_packages(job, "proxies"):
         process_tests("proxies")(job, PROXIES=root)
 
 
@@ -206,8 +212,23 @@ def deploy(job: Job, package: str) -> None:
     if actionlint := deploy_tool(job, "actionlint"):
         with job.line("workflows", ".github/workflows"):
             job.check("workflows", actionlint, *glob.glob(".github/workflows/*.yml"))
-    if programs := deploy_tool(job, "kubernetes"):
-        process_tests("deploy_manifests")(job, "manifests", KUBERNETES_TOOLS=programs)
+    if programs:
+        process_tests("deploy_chart", "deploy_manifests")(job, "manifests", KUBERNETES_TOOLS=programs)
+
+
+def helm(job: Job) -> None:
+    """Each name in HELM_CASES stands for a class of helm_test.py."""
+    cases = job.flags["only"].split(",") if "only" in job.flags else HELM_CASES
+    if not (tools := deploy_tool(job, "kubelets")) or not (runtime := unpacked_packages(job, "kubelets")):
+        return
+    environment = {"KUBELET_TOOLS": tools, "CONTAINER_RUNTIME": runtime}
+    if "takeover" in cases:
+        if old := released_programs(job):
+            environment["OLD_PROGRAMS"] = old
+        elif not (cases := [name for name in cases if name != "takeover"]):
+            return
+    flags = ("--test_timeout=7200", "--test_filter=" + ":".join(f"{name.title()}Test.*" for name in cases))
+    Tests("quick", "//tests/process:helm_test", flags=flags)(job, **environment)
 
 
 def s3(job: Job) -> None:

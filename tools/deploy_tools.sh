@@ -7,6 +7,7 @@
 #   deploy_tools.sh DIR podman       a Debian 12 root file system with Git and Podman, but no compiler and no sudo
 #   deploy_tools.sh DIR compose      the program docker-compose
 #   deploy_tools.sh DIR kubernetes   the directory with kube-apiserver, kubectl, helm, etcd and docker-compose
+#   deploy_tools.sh DIR kubelets     a conda prefix with all of Kubernetes, Helm, CoreDNS and SeaweedFS
 #   deploy_tools.sh DIR glibc        a conda prefix with AlmaLinux 9's glibc 2.34, GCC 11's libgcc_s and time zones
 #   deploy_tools.sh DIR seaweedfs    the program weed, an S3 server
 #   deploy_tools.sh DIR actionlint   the linter for GitHub's workflows
@@ -78,6 +79,12 @@ case $2 in
   seaweedfs)
     from_conda seaweedfs seaweedfs
     echo "$path/bin/weed"
+    ;;
+  kubelets)
+    require_namespaces
+    [[ -e /sys/fs/cgroup/memory/tasks ]] || unavailable 'it needs cgroup v1'
+    from_conda kubelets-1.34 kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns seaweedfs
+    echo "$path"
     ;;
   glibc)
     grep -qsx VERSION_CODENAME=bookworm /etc/os-release || unavailable 'it needs a tarball from Debian 12'

@@ -52,12 +52,15 @@ command -v npm >/dev/null || for_package+=(npm) for_docs+=(npm) for_etcd_clients
 for_arm64=(g++-aarch64-linux-gnu qemu-user)
 for_systems=(ca-certificates cmake dpkg-dev g++-mingw-w64-x86-64-posix make python3-venv tzdata wine wine64)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
+for_helm=(iproute2 netbase python3-yaml tzdata)
 for_debian13=(debootstrap git)
 for_image=(aardvark-dns debootstrap iproute2 iptables netavark podman runc)
 for_container=(debootstrap)
 for_old_commits=(grpc-proto)
-# These are never installed, since that starts services; see unpack_proxies.sh. Pebble and lego speak ACME.
+# These are never installed, since that starts services; see unpack_packages.sh. Pebble and lego speak ACME.
 unpacked_proxies=(haproxy nginx libnginx-mod-stream caddy pebble lego)
+# Likewise for the container runtime of ./run long helm. rclone goes into its image.
+unpacked_kubelets=(containerd containernetworking-plugins nftables rclone runc)
 
 # These are installed only where apt has them. Without Clang, GCC compiles. Other versions of clang-format format
 # differently. gold is a part of binutils in Debian 12, and only that release's tarball needs libstdc++-12-pic.

@@ -7,6 +7,7 @@ import platform
 import re
 from collections.abc import Collection
 
+import actions
 import steps
 from bazel_tests import ORDINARY, Tests
 from job import UsageError
@@ -96,6 +97,9 @@ def plan_long(name: str, arguments: list[str]) -> Plan:
         raise UsageError(f"--seeds={flags['seeds']}: {least} is the least for ./run long {name}")
     if name == "arm64" and platform.machine() != "x86_64":
         raise UsageError("./run long arm64 cross-compiles on amd64; to test this machine, use ./run test")
+    if name == "helm" and "only" in flags:
+        for case in flags["only"].split(","):
+            require(case, actions.HELM_CASES, f"--only={case}: no such case")
     if name != "debian13":
         return Plan([slices[name]], flags, f"./run long {name} ran no test")
     parts = only_named(steps.DEBIAN13, flags)

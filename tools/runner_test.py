@@ -338,6 +338,14 @@ class GateStepsTest(RunnerCase):
         self.replies["deploy_tools.sh"] = (1, "")
         self.call("gate --only=deploy", 1, ends="0 passed, 1 failed")
 
+    def test_helm_runs_the_named_cases_and_builds_the_previous_release_only_for_the_takeover(self) -> None:
+        self.call("long helm")
+        self.assert_called("=OLD_PROGRAMS=.*TakeoverTest.*:helm_test")
+        self.call("long helm --only=drain,restore")
+        self.assert_called(r"--test_filter=DrainTest\.\*:RestoreTest\.\* .*:helm_test")
+        self.assert_called("install_released_programs", 0)
+        self.call("long helm --only=drian", 2, "nearest: drain")
+
     def test_the_image_is_compiled_unless_it_is_prebuilt(self) -> None:
         for flag in "", " --prebuilt":
             self.call(f"long image{flag}")

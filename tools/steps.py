@@ -192,6 +192,8 @@ LONG = [
          about="36 nodes start at once on two cores, and none is declared dead; it needs an idle machine"),
     Step("kubernetes", actions.kubernetes, "test go partitions etcd",
          about="kube-apiserver and its storage tests, against the etcd endpoint of three nodes"),
+    Step("helm", actions.helm, "test quick helm", flags="--only=" + ",".join(actions.HELM_CASES),
+         about="the Helm chart and its manual on real kubelets, as root"),
     Step("etcd-clients", actions.etcd_clients, "test go partitions etcd etcd_clients",
          about="Patroni, and etcd's clients for Go, Java, Node.js and Python"),
     Step("bench", actions.benchmarks, "test quick", about="builds the benchmarks, and runs each briefly"),

@@ -31,7 +31,7 @@ sys.path.append(os.path.abspath("clients/conformance"))
 from sdk_driver import Driver  # noqa: E402
 from sdk_profile import PYTHON  # noqa: E402
 
-# From tools/unpack_proxies.sh.
+# From tools/unpack_packages.sh.
 ROOT = os.environ["PROXIES"]
 HOSTS = {"db1": "127.0.0.11", "db2": "127.0.0.12", "db3": "127.0.0.13"}
 BALANCER = "127.0.0.1:7101"

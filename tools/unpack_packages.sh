@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# Unpacks Debian's proxies and the libraries that they lack below DIRECTORY, and prints the root of their files.
-# Installing them would start web servers on all interfaces. Exits with 3, and prints why, if apt does not have them.
-#   unpack_proxies.sh DIRECTORY
+# Unpacks the list unpacked_GROUP of packages.sh, and the libraries that those packages lack, below DIRECTORY. Prints the
+# root of their files. Installing them would start services. Exits with 3, and prints why, if apt does not have them.
+#   unpack_packages.sh DIRECTORY GROUP
 set -euo pipefail
 # shellcheck source=tools/packages.sh
 source "$(dirname "${BASH_SOURCE[0]}")/packages.sh"
 
-mkdir -p "${1:?usage: unpack_proxies.sh DIRECTORY}"
+declare -n wanted_packages=unpacked_${2:?usage: unpack_packages.sh DIRECTORY GROUP}
+mkdir -p "$1"
 cd "$1"
-plan=$(LC_ALL=C apt-get install --simulate --reinstall --no-install-recommends "${unpacked_proxies[@]}") ||
-  { echo "apt lacks one of ${unpacked_proxies[*]}; run apt-get update"; exit 3; }
+plan=$(LC_ALL=C apt-get install --simulate --reinstall --no-install-recommends "${wanted_packages[@]}") ||
+  { echo "apt lacks one of ${wanted_packages[*]}; run apt-get update"; exit 3; }
 mapfile -t versions < <(sed -n 's/^Inst \([^ ]*\) [^(]*(\([^ ]*\) .*/\1=\2/p' <<<"$plan")
 unpacked=$PWD/$(sha256sum <<<"${versions[*]}" | cut -c 1-16)
 

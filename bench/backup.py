@@ -109,7 +109,7 @@ def measure_points(options: argparse.Namespace) -> None:
                 usage = Cluster(inner, options.programs).run("restore", backup, cli=cli)
             if cli is None:
                 peaks.append(usage.peak_mib)
-            return options.keys * VALUE_BYTES / usage.seconds / 1e6
+            return int(options.keys) * VALUE_BYTES / usage.seconds / 1e6
 
         report("restore", [restore(source.repository)], "MB/s")
         if options.baseline_cli:
@@ -133,7 +133,7 @@ def measure_latency(options: argparse.Namespace, shards: int) -> None:
             return float(json.loads(subprocess.check_output(load, timeout=DEADLINE_SECONDS))["ask"]["p99_ms"])
 
         def p99_with_backup() -> float:
-            backup = ["backup", cluster.repository, f"--every={INTERVAL_SECONDS}s"]
+            backup = ["backup", str(cluster.repository), f"--every={INTERVAL_SECONDS}s"]
             with running(options.programs / "troupe", cluster.endpoint, *backup, stdout=subprocess.PIPE) as process:
                 assert process.stdout is not None
                 process.stdout.readline()  # this point catches up with the previous round

@@ -49,7 +49,7 @@ class DirectoryDestination final : public Destination {
 
   absl::Status Put(const std::string& file, std::string_view bytes) override {
     const std::string path = PathOf(file), unfinished = path + kUnfinishedSuffix;
-    const absl::Status written = file::Replace(path, unfinished, bytes);
+    absl::Status written = file::Replace(path, unfinished, bytes);
     if (written.ok()) return written;
     unlink(unfinished.c_str());
     return Failed("write", path, written.message());

@@ -27,9 +27,9 @@ class PointChainTest : public testing::Test {
     PointChain chain(repository_, keep);
     EXPECT_EQ(chain.CheckOwner("cluster"), absl::OkStatus());
     EXPECT_EQ(chain.Load(), absl::OkStatus());
-    std::vector<BackupApi::HeldShard> views;
+    std::vector<BackupApi::HeldShard> views(8);
     for (uint32_t i = 0; i < 8; ++i)
-      views.push_back({.first_bucket = i * 128, .last_bucket = i * 128 + 127, .position = {1}});
+      views[i] = {.first_bucket = i * 128, .last_bucket = i * 128 + 127, .position = {1}};
     RestorePoint point = PlanPoint(views, chain.previous(), chain.NextTime(now_), chain.keep());
     point.set_cluster_id("cluster");
     EXPECT_EQ(chain.Commit(point, now_), absl::OkStatus());

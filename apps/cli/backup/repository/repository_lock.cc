@@ -24,7 +24,10 @@ absl::Status RepositoryLock::TryAcquire(Destination& destination, uint64_t repos
   const absl::Status taken =
       absl::AbortedError(absl::StrCat("another backup is being written into ", destination.name()));
   absl::StatusOr<file::Descriptor> own = destination.TryLock();
-  if (own.ok()) file_ = *std::move(own);
+  if (own.ok()) {
+    file_ = *std::move(own);
+    return absl::OkStatus();
+  }
   if (!absl::IsUnimplemented(own.status())) return absl::IsAborted(own.status()) ? taken : own.status();
 
   const absl::Duration timeout = call_.invocation.settings.timeout;

@@ -123,7 +123,8 @@ absl::Status RowSorter::Spill() {
   buffer_.clear();
   offsets_.clear();
   // Only runs of the same size are merged, so that each row is written again just a few times.
-  while (status.ok() && runs_.size() >= kRunsPerMerge && runs_.end()[-kRunsPerMerge].merges == runs_.back().merges) {
+  while (status.ok() && runs_.size() >= kRunsPerMerge &&
+         runs_[runs_.size() - kRunsPerMerge].merges == runs_.back().merges) {
     const auto first = runs_.end() - kRunsPerMerge;
     const std::vector<Run> merged(std::make_move_iterator(first), std::make_move_iterator(runs_.end()));
     runs_.erase(first, runs_.end());

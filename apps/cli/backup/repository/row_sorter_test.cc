@@ -17,7 +17,7 @@ TEST(RowSorterTest, KeepsTheFirstOfEachRowHoweverManyRunsThereAre) {
   using Content = std::tuple<std::string, uint64_t, uint64_t>;
   // The smallest limit gives more than 32 * 32 runs, so merged runs are merged again.
   for (const size_t max_memory_bytes : {100, 5'000, 8 << 20}) {
-    std::mt19937 random(1);
+    std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed): a failure must be reproducible
     RowSorter sorter(max_memory_bytes);
     std::map<Name, Content> expected;
     for (uint64_t i = 0; i < 2'500; ++i) {

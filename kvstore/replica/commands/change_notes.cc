@@ -179,8 +179,7 @@ absl::StatusOr<ChangeNotes::NotedRows> ChangeNotes::ReadNotes(StateView& view, C
     bytes += value.size();
     return bytes < kMergedNoteBytes;
   };
-  const absl::Status read =
-      view.VisitSystemRows(SystemKind::kChangeNote, KeyOf(after.offset + 1), KeyOf(UINT64_MAX), add);
+  absl::Status read = view.VisitSystemRows(SystemKind::kChangeNote, KeyOf(after.offset + 1), KeyOf(UINT64_MAX), add);
   if (!read.ok()) return read;
   if (!follows) return NotesGoneError();
   return noted;

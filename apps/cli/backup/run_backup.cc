@@ -178,6 +178,7 @@ Command DefineBackup() {
           "backup /srv/backup\n"
           "backup list /srv/backup\n"
           "backup verify /srv/backup\n"
+          "backup forget\n"
           "backup - >backup.tar"};
 }
 

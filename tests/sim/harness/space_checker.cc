@@ -48,7 +48,8 @@ void SpaceChecker::LookAtQuorums() {
   const Instant now = machines_.simulator().Now();
   std::set<std::string> unavailable;
   for (const auto& [name, node] : nodes_) {
-    if (!machines_.up(name) || now - node.run_began < kTimeToStart || node.is_exhausted) unavailable.insert(name);
+    if (!machines_.up(name) || name == isolated_ || now - node.run_began < kTimeToStart || node.is_exhausted)
+      unavailable.insert(name);
   }
   if (std::exchange(unavailable_, unavailable) == unavailable && now < next_look_at_quorums_) return;
   next_look_at_quorums_ = now + absl::Milliseconds(100);

@@ -28,6 +28,8 @@ class SpaceChecker {
 
   // To be called after each step of the simulator.
   void Look();
+  // A node that is cut off counts towards no quorum. An empty name ends that.
+  void SetIsolated(const std::string& node) { isolated_ = node; }
   // The first finding; empty if there is none.
   const std::string& finding() const { return finding_; }
   // The bytes that the node can write before it reaches its reserve; negative beyond that.
@@ -72,6 +74,7 @@ class SpaceChecker {
 
   SimMachines& machines_;
   std::map<std::string, Node> nodes_;
+  std::string isolated_;
   Instant exhaustion_ = Instant() + -absl::Hours(1);  // when a node was last exhausted
   QuorumTracker quorums_;
   QuorumTracker write_quorums_;        // the same, but full nodes count as unavailable too

@@ -145,7 +145,7 @@ class RandomPoints : public PointTaker {
       TakePoint(disturb_and_write, /*tells_shards=*/random_.PerMille(800));
       RunFor(absl::Seconds(1));
     }
-    cluster.Heal();
+    Heal();
     if (!down_.empty()) cluster.Start(down_);
     for (auto& [name, capacity] : cluster.disk_capacities) capacity += 4096 * kKiB;
     EXPECT_TRUE(Eventually([this] { return TakePoint([] {}); })) << Status();
@@ -224,6 +224,11 @@ class RandomPoints : public PointTaker {
     Send(&KvService::DeleteRange, request);
   }
 
+  void Heal() {
+    cluster.Heal();
+    space.SetIsolated("");
+  }
+
   void Disturb() {
     const std::string other = absl::StrCat("n", 2 + random_.Below(cluster.disk_capacities.size() - 1));
     const uint64_t choice = random_.Below(8);
@@ -232,9 +237,12 @@ class RandomPoints : public PointTaker {
     // Long enough for the stored notes to be dropped.
     if (choice == 3 && down_.empty() && random_.PerMille(200)) RunFor(absl::Seconds(301));
     if (choice < 4) return;
-    cluster.Heal();
+    Heal();
     if (!down_.empty()) return cluster.Start(std::exchange(down_, ""));
-    if (choice == 4) return cluster.Isolate(other);
+    if (choice == 4) {
+      space.SetIsolated(other);
+      return cluster.Isolate(other);
+    }
     const bool may_stay_down = Placed().balanced();
     cluster.Kill(other);
     if (!may_stay_down || choice == 5) return cluster.Start(other);

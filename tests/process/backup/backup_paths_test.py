@@ -59,7 +59,7 @@ class BackupPathsTest(node.NodeTest):
         self.n1.kv.Delete(kv_pb2.DeleteRequest(key=b"key8"), timeout=node.DEADLINE)
         self.assertEqual(len(hashes() - before), 2)
 
-    def test_a_killed_backup_leaves_the_previous_point_and_files_that_the_next_one_deletes(self):
+    def test_a_killed_backup_leaves_the_previous_point_and_files_that_do_no_harm(self):
         self.start_with_keys(shards=1, megabytes=0)
         self.troupe(self.n1, "backup", self.backup)
         before = set(self.backup.iterdir())
@@ -77,7 +77,8 @@ class BackupPathsTest(node.NodeTest):
         unfinished.touch()
         self.assertIn("intact: 100 keys", self.troupe(self.n1, "backup", "verify", self.backup))
         self.assertIn("24 changed rows", self.troupe(self.n1, "backup", self.backup))
-        self.assertFalse(left.exists() or unfinished.exists())
+        self.assertIn("intact: 124 keys", self.troupe(self.n1, "backup", "verify", self.backup))
+        self.assertTrue(left.exists() and unfinished.exists(), "so young a file may be another writer's")
 
     def test_requests_are_checked_and_skipped_buckets_left_out(self):
         self.start_with_keys(shards=2, megabytes=0)

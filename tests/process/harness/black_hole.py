@@ -1,21 +1,13 @@
 """Lets connections to a listening socket go unanswered, as those to a machine without power do."""
 
-import ctypes
 import os
 import socket
-import struct
 import threading
 import time
 
-SO_ATTACH_FILTER = 26
-LOAD_PORT, SKIP_UNLESS, RETURN = 0x28, 0x15, 0x06
-DROP, KEEP = (RETURN, 0, 0, 0), (RETURN, 0, 0, 0xFFFFFFFF)
+# A socket drops the packets whose TTL is below this option. Unlike a socket filter, it needs no privileges.
+IP_MINTTL = 21
 SYN_SENT = "02"
-
-
-def _filter(listener: socket.socket, steps: list[tuple[int, int, int, int]]) -> None:
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
-    listener.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(steps), ctypes.addressof(code)))
 
 
 def _ports_dialling(port: int) -> set[int]:
@@ -28,19 +20,18 @@ def _ports_dialling(port: int) -> set[int]:
 
 
 def swallow_connections(listener: socket.socket, count: int) -> set[int]:
-    """Drops every packet of the next `count` connections. The result fills with their source ports as they begin."""
+    """Answers nothing until one more than `count` connections have begun. The result fills with the others' ports."""
     port, swallowed = listener.getsockname()[1], set[int]()
 
     def watch() -> None:
-        while len(swallowed) < count:
-            if listener.fileno() < 0:
-                return
-            swallowed.update(sorted(_ports_dialling(port) - swallowed)[:count - len(swallowed)])
+        while listener.fileno() >= 0:
+            for each in _ports_dialling(port) - swallowed:
+                if len(swallowed) == count:
+                    listener.setsockopt(socket.IPPROTO_IP, IP_MINTTL, 0)
+                    return
+                swallowed.add(each)
             time.sleep(0.02)
-        # A filter sees a packet from its TCP header on, which begins with the source port.
-        tests = [step for each in swallowed for step in ((SKIP_UNLESS, 0, 1, each), DROP)]
-        _filter(listener, [(LOAD_PORT, 0, 0, 0), *tests, KEEP])
 
-    _filter(listener, [DROP])
+    listener.setsockopt(socket.IPPROTO_IP, IP_MINTTL, 255)
     threading.Thread(target=watch, daemon=True).start()
     return swallowed

@@ -29,10 +29,11 @@ TIMEOUT_SECONDS = 60
 FLAG = r"--[a-z][a-z-]*"
 TABLE = re.compile(r"^(<!-- generated: ([^\n]*) -->\n).*?^(<!-- end -->)$", re.MULTILINE | re.DOTALL)
 METRICS_SOURCES = [Path(f"server/http/{name}.cc") for name in ("metrics", "metrics_actors", "metrics_store")]
-# The labels of the metrics that need a failure, a second node, a keyspace, a topic or a workflow. Their help is read
-# from METRICS_SOURCES.
+# The labels of the metrics that need a failure, a second node, a backup, a keyspace, a topic or a workflow. Their help
+# is read from METRICS_SOURCES.
 RARE_METRICS = {
     "troupe_actor_dead_letters_total": {"name", "reason"},
+    **{f"troupe_backup_{n}_seconds": set[str]() for n in ("age", "interval")},
     **{f"troupe_keyspace_{n}": {"keyspace", "shard"} for n in ("bytes", "closed", "leases", "quota_bytes", "revision")},
     "troupe_placement_missing_bytes": {"member", "work"},
     "troupe_problem_active": {"subject"},

@@ -21,6 +21,10 @@ bool RunLog::Append(pb::RunRecord record) {
       if (added.withdrawn() >= entries_.size()) return false;
       entries_[added.withdrawn()].withdrawn = true;
       return true;
+    case pb::RunRecord::kChildOwes:
+      if (!IsFailedChild(added.child_owes().entry())) return false;
+      entries_[added.child_owes().entry()].child_owes = added.child_owes().owes();
+      return true;
     default:
       return false;
   }
@@ -55,10 +59,6 @@ bool RunLog::AddEntry(const pb::RunRecord::Made& made) {
 
 bool RunLog::Finish(const pb::RunRecord& record) {
   const uint32_t position = record.finished().entry();
-  if (IsFailedChild(position)) {
-    entries_[position].child_owes = record.finished().json() == "true";
-    return true;
-  }
   if (open_calls_.erase(position) + open_waits_.erase(position) == 0) return false;
   entries_[position].outcome = &record.finished();
   finished_.push_back(position);

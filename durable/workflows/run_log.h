@@ -37,8 +37,7 @@ class RunLog {
     std::optional<uint32_t> signal = std::nullopt;  // the one that has finished this wait
     bool withdrawn = false;
     bool replaced = false;  // by a later wait, so its `signal` is no longer its own
-    // For a child that has failed: it owes a compensation. Each change is a further `finished` record of the entry,
-    // whose JSON is the new value.
+    // For a child that has failed: it owes a compensation.
     bool child_owes = false;
   };
 

@@ -60,8 +60,8 @@ void RunMachine::OnChildOwes(const std::string& child, bool owes) {
     if (!log_.IsFailedChild(position) || log_.entries()[position].child_owes == owes) continue;
     if (TargetOf(name_, stored_, *log_.entries()[position].made) != child) continue;
     pb::RunRecord record;
-    record.mutable_finished()->set_entry(position);
-    record.mutable_finished()->set_json(owes ? "true" : "false");
+    record.mutable_child_owes()->set_entry(position);
+    record.mutable_child_owes()->set_owes(owes);
     Record(std::move(record));
   }
 }
@@ -140,6 +140,7 @@ void RunMachine::Rewind(std::optional<uint32_t> from_entry, int64_t now_ms) {
     // A dropped wait had freed this signal, by replacing the wait that had it first. That one has it again.
     if (record.has_signal() && !log_.unread().contains(record.signal())) continue;
     if (record.has_withdrawn() && !stays_as_it_is(record.withdrawn())) continue;
+    if (record.has_child_owes() && !stays_as_it_is(record.child_owes().entry())) continue;
     // The function's time moves to the present where the kept history ends, or a wait would time out at once.
     if (record.has_begun() && from_entry == 0U) record.mutable_begun()->set_time_ms(now_ms);
     if (record.has_made()) {

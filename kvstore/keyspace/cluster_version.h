@@ -40,6 +40,8 @@ inline constexpr uint32_t kFewerHeartbeatsVersion = 16;
 inline constexpr uint32_t kWorkflowVersion = 16;
 // Shards note which rows change, for incremental backups.
 inline constexpr uint32_t kChangeNotesVersion = 16;
+// A lease's row can name a key that ends with it.
+inline constexpr uint32_t kOwnKeyVersion = 16;
 // A node serves only at the version of the previous release, or a later one. It first raises an older cluster to that
 // version (kvstore/placement/version_raise.h).
 inline constexpr uint32_t kOldestServingVersion = 15;

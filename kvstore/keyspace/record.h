@@ -114,6 +114,9 @@ struct ScanRequest {
   // Scans the system rows of this kind instead of users' keys.
   SystemKind kind = SystemKind::kNone;
   ScanRange range = {};
+  // So many keys are only counted, and the entries are those that follow them. This is a hint: a node of release 0.7
+  // counts none.
+  size_t count_first = 0;
 };
 
 // A place in the changes that a shard notes for backups (replica/commands/change_notes.h).
@@ -142,6 +145,8 @@ struct ScanResult {
   bool has_system_rows = false;
   // Set only for a view of a cluster's snapshot, while the shard notes its changes.
   ChangePosition changes = {};
+  // The keys before `entries` (ScanRequest::count_first).
+  size_t counted = 0;
 };
 
 }  // namespace troupe

@@ -65,7 +65,7 @@ Future<DeleteRangeResponse> BeginRange(Router& router, const kv::v1::DeleteRange
 
 PageRequest NextChunkOf(const DeleteRangeToken& token, const ShardMap& map) {
   PageRequest request{.prefix = token.prefix(),
-                      .after = token.has_after() ? std::optional(token.after()) : std::nullopt,
+                      .after = token.last_keys().empty() ? std::nullopt : std::optional(token.last_keys().at(0)),
                       .max_entries = kMaxBatchKeys,
                       .max_bytes = kChunkValueBytes,
                       .max_chunk_value_bytes = 0,
@@ -84,8 +84,8 @@ PageRequest NextChunkOf(const DeleteRangeToken& token, const ShardMap& map) {
 DeleteRangeToken TokenAfter(const Page& chunk, DeleteRangeToken token, const ShardMap& map) {
   const int shards_done = chunk.next_after.has_value() ? map.PositionOf(chunk.next_shard) : map.size();
   for (int position = 0; position < shards_done; ++position) token.set_revisions(position, 0);
-  token.set_after(chunk.next_after.value_or(""));
-  if (token.after().empty()) token.clear_after();
+  token.clear_last_keys();
+  if (!chunk.next_after.value_or("").empty()) (*token.mutable_last_keys())[0] = *chunk.next_after;
   return token;
 }
 

@@ -993,14 +993,22 @@ func (x *LockEntry) GetValue() []byte {
 type AcquireLockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 1,024 bytes. A name with braces must have a complete {tag}.
-	Name  []byte `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Name []byte `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// 0 with `lease_ttl_ms`.
 	Lease uint64 `protobuf:"varint,2,opt,name=lease,proto3" json:"lease,omitempty"`
 	// At most 1,024 bytes, such as a candidate's address. It is ignored if the lease is in the queue already.
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	// How long to wait; 0 for not at all. The answer comes before the call's deadline in any case.
 	WaitMs uint32 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	// Names the write that joins the queue, so that a delayed duplicate cannot join it again after a Release.
-	RequestId     *RequestId `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId *RequestId `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Grants a lease for the lock, as Grant would, in the write that joins the queue. The call then does not wait, because
+	// the caller must learn `entry.lease` to renew it. Revoke releases the lock and the lease in one write.
+	LeaseTtlMs uint64 `protobuf:"varint,6,opt,name=lease_ttl_ms,json=leaseTtlMs,proto3" json:"lease_ttl_ms,omitempty"`
+	// As in GrantLeaseRequest.
+	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Goes on waiting with the entry that has this token, and writes nothing. NOT_FOUND if that entry has left the queue.
+	Token         uint64 `protobuf:"varint,8,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1068,6 +1076,27 @@ func (x *AcquireLockRequest) GetRequestId() *RequestId {
 		return x.RequestId
 	}
 	return nil
+}
+
+func (x *AcquireLockRequest) GetLeaseTtlMs() uint64 {
+	if x != nil {
+		return x.LeaseTtlMs
+	}
+	return 0
+}
+
+func (x *AcquireLockRequest) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *AcquireLockRequest) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
 }
 
 type AcquireLockResponse struct {
@@ -1443,14 +1472,18 @@ const file_troupe_kv_v1_coordination_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x14\n" +
 	"\x05lease\x18\x03 \x01(\x04R\x05lease\x12\x14\n" +
-	"\x05value\x18\x04 \x01(\fR\x05value\"\xa5\x01\n" +
+	"\x05value\x18\x04 \x01(\fR\x05value\"\xf3\x01\n" +
 	"\x12AcquireLockRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x17\n" +
 	"\await_ms\x18\x04 \x01(\rR\x06waitMs\x126\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\v2\x17.troupe.kv.v1.RequestIdR\trequestId\"\xce\x01\n" +
+	"request_id\x18\x05 \x01(\v2\x17.troupe.kv.v1.RequestIdR\trequestId\x12 \n" +
+	"\flease_ttl_ms\x18\x06 \x01(\x04R\n" +
+	"leaseTtlMs\x12\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\x12\x14\n" +
+	"\x05token\x18\b \x01(\x04R\x05token\"\xce\x01\n" +
 	"\x13AcquireLockResponse\x12\x1a\n" +
 	"\bacquired\x18\x01 \x01(\bR\bacquired\x12-\n" +
 	"\x05entry\x18\x02 \x01(\v2\x17.troupe.kv.v1.LockEntryR\x05entry\x12/\n" +

@@ -1779,7 +1779,9 @@ type ScanRequest struct {
 	MessageTimeoutMs uint32    `protobuf:"varint,4,opt,name=message_timeout_ms,json=messageTimeoutMs,proto3" json:"message_timeout_ms,omitempty"`
 	Range            *KeyRange `protobuf:"bytes,5,opt,name=range,proto3" json:"range,omitempty"`
 	// Scans a snapshot of the whole cluster. A cluster takes one snapshot per second, and further ones wait.
-	Snapshot      bool `protobuf:"varint,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Snapshot bool `protobuf:"varint,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	// Only counts the keys. Their number is the sum of `count` over all messages.
+	CountOnly     bool `protobuf:"varint,7,opt,name=count_only,json=countOnly,proto3" json:"count_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1856,13 +1858,22 @@ func (x *ScanRequest) GetSnapshot() bool {
 	return false
 }
 
+func (x *ScanRequest) GetCountOnly() bool {
+	if x != nil {
+		return x.CountOnly
+	}
+	return false
+}
+
 type ScanResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the order of their keys, also from one message to the next. There is at least one message.
 	Entries []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// Those of the request, in every message. They are repeated only because the clients of release 0.7 check them.
-	Range         *KeyRange `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
-	Snapshot      bool      `protobuf:"varint,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Range    *KeyRange `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
+	Snapshot bool      `protobuf:"varint,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	// With `count_only`: the keys that were counted since the previous message.
+	Count         uint64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1916,6 +1927,13 @@ func (x *ScanResponse) GetSnapshot() bool {
 		return x.Snapshot
 	}
 	return false
+}
+
+func (x *ScanResponse) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
 }
 
 type SetTtlRequest struct {
@@ -4197,18 +4215,21 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05shard\x18\x04 \x01(\rR\x05shard\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12,\n" +
-	"\x05state\x18\x06 \x01(\v2\x16.troupe.kv.v1.KeyStateR\x05state\"\xd0\x01\n" +
+	"\x05state\x18\x06 \x01(\v2\x16.troupe.kv.v1.KeyStateR\x05state\"\xef\x01\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\fR\x05after\x12\x1b\n" +
 	"\tkeys_only\x18\x03 \x01(\bR\bkeysOnly\x12,\n" +
 	"\x12message_timeout_ms\x18\x04 \x01(\rR\x10messageTimeoutMs\x12,\n" +
 	"\x05range\x18\x05 \x01(\v2\x16.troupe.kv.v1.KeyRangeR\x05range\x12\x1a\n" +
-	"\bsnapshot\x18\x06 \x01(\bR\bsnapshot\"\x87\x01\n" +
+	"\bsnapshot\x18\x06 \x01(\bR\bsnapshot\x12\x1d\n" +
+	"\n" +
+	"count_only\x18\a \x01(\bR\tcountOnly\"\x9d\x01\n" +
 	"\fScanResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.troupe.kv.v1.EntryR\aentries\x12,\n" +
 	"\x05range\x18\x02 \x01(\v2\x16.troupe.kv.v1.KeyRangeR\x05range\x12\x1a\n" +
-	"\bsnapshot\x18\x03 \x01(\bR\bsnapshot\"p\n" +
+	"\bsnapshot\x18\x03 \x01(\bR\bsnapshot\x12\x14\n" +
+	"\x05count\x18\x04 \x01(\x04R\x05count\"p\n" +
 	"\rSetTtlRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x04R\x05ttlMs\x126\n" +

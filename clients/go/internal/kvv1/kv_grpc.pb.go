@@ -101,9 +101,9 @@ type KvServiceClient interface {
 	// than 64 KiB or the range deletes match more than 1,000 keys or 512 KiB of keys; or FAILED_PRECONDITION, if an
 	// increment is impossible. None of these carries a KeyState.
 	Txn(ctx context.Context, in *TxnRequest, opts ...grpc.CallOption) (*TxnResponse, error)
-	// Deletes the keys with a prefix, up to 1,000 in a call; it is not atomic. Call it again with each `next_token` until
-	// that is empty. The first call only fixes the starting point: keys written later are spared, so every call may be
-	// retried.
+	// Deletes the keys with a prefix, some thousands in a call; it is not atomic. Call it again with each `next_token`
+	// until that is empty. The first call only fixes the starting point: keys written later are spared, so every call may
+	// be retried.
 	DeleteRange(ctx context.Context, in *DeleteRangeRequest, opts ...grpc.CallOption) (*DeleteRangeResponse, error)
 	// Says how much a request may ask for.
 	GetLimits(ctx context.Context, in *GetLimitsRequest, opts ...grpc.CallOption) (*GetLimitsResponse, error)
@@ -307,9 +307,9 @@ type KvServiceServer interface {
 	// than 64 KiB or the range deletes match more than 1,000 keys or 512 KiB of keys; or FAILED_PRECONDITION, if an
 	// increment is impossible. None of these carries a KeyState.
 	Txn(context.Context, *TxnRequest) (*TxnResponse, error)
-	// Deletes the keys with a prefix, up to 1,000 in a call; it is not atomic. Call it again with each `next_token` until
-	// that is empty. The first call only fixes the starting point: keys written later are spared, so every call may be
-	// retried.
+	// Deletes the keys with a prefix, some thousands in a call; it is not atomic. Call it again with each `next_token`
+	// until that is empty. The first call only fixes the starting point: keys written later are spared, so every call may
+	// be retried.
 	DeleteRange(context.Context, *DeleteRangeRequest) (*DeleteRangeResponse, error)
 	// Says how much a request may ask for.
 	GetLimits(context.Context, *GetLimitsRequest) (*GetLimitsResponse, error)

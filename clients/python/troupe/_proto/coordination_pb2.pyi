@@ -9,18 +9,24 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class AcquireLockRequest(_message.Message):
-    __slots__ = ["lease", "name", "request_id", "value", "wait_ms"]
+    __slots__ = ["lease", "lease_ttl_ms", "name", "owner", "request_id", "token", "value", "wait_ms"]
     LEASE_FIELD_NUMBER: _ClassVar[int]
+    LEASE_TTL_MS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     WAIT_MS_FIELD_NUMBER: _ClassVar[int]
     lease: int
+    lease_ttl_ms: int
     name: bytes
+    owner: str
     request_id: _kv_pb2.RequestId
+    token: int
     value: bytes
     wait_ms: int
-    def __init__(self, name: _Optional[bytes] = ..., lease: _Optional[int] = ..., value: _Optional[bytes] = ..., wait_ms: _Optional[int] = ..., request_id: _Optional[_Union[_kv_pb2.RequestId, _Mapping]] = ...) -> None: ...
+    def __init__(self, name: _Optional[bytes] = ..., lease: _Optional[int] = ..., value: _Optional[bytes] = ..., wait_ms: _Optional[int] = ..., request_id: _Optional[_Union[_kv_pb2.RequestId, _Mapping]] = ..., lease_ttl_ms: _Optional[int] = ..., owner: _Optional[str] = ..., token: _Optional[int] = ...) -> None: ...
 
 class AcquireLockResponse(_message.Message):
     __slots__ = ["acquired", "ahead", "entry", "holder", "joined_earlier"]

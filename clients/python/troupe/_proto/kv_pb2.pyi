@@ -371,30 +371,34 @@ class Routes(_message.Message):
     def __init__(self, epoch: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., shards: _Optional[_Iterable[_Union[Routes.Shard, _Mapping]]] = ..., identities: _Optional[_Iterable[_Union[Routes.Identity, _Mapping]]] = ..., sender: _Optional[_Union[Routes.Identity, _Mapping]] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["after", "keys_only", "message_timeout_ms", "prefix", "range", "snapshot"]
+    __slots__ = ["after", "count_only", "keys_only", "message_timeout_ms", "prefix", "range", "snapshot"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
+    COUNT_ONLY_FIELD_NUMBER: _ClassVar[int]
     KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     after: bytes
+    count_only: bool
     keys_only: bool
     message_timeout_ms: int
     prefix: bytes
     range: KeyRange
     snapshot: bool
-    def __init__(self, prefix: _Optional[bytes] = ..., after: _Optional[bytes] = ..., keys_only: bool = ..., message_timeout_ms: _Optional[int] = ..., range: _Optional[_Union[KeyRange, _Mapping]] = ..., snapshot: bool = ...) -> None: ...
+    def __init__(self, prefix: _Optional[bytes] = ..., after: _Optional[bytes] = ..., keys_only: bool = ..., message_timeout_ms: _Optional[int] = ..., range: _Optional[_Union[KeyRange, _Mapping]] = ..., snapshot: bool = ..., count_only: bool = ...) -> None: ...
 
 class ScanResponse(_message.Message):
-    __slots__ = ["entries", "range", "snapshot"]
+    __slots__ = ["count", "entries", "range", "snapshot"]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     RANGE_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    count: int
     entries: _containers.RepeatedCompositeFieldContainer[Entry]
     range: KeyRange
     snapshot: bool
-    def __init__(self, entries: _Optional[_Iterable[_Union[Entry, _Mapping]]] = ..., range: _Optional[_Union[KeyRange, _Mapping]] = ..., snapshot: bool = ...) -> None: ...
+    def __init__(self, entries: _Optional[_Iterable[_Union[Entry, _Mapping]]] = ..., range: _Optional[_Union[KeyRange, _Mapping]] = ..., snapshot: bool = ..., count: _Optional[int] = ...) -> None: ...
 
 class SessionRequest(_message.Message):
     __slots__ = ["calls"]

@@ -45,6 +45,7 @@ TUTORIALS = [
     ROOT / "docs/getting-started.md",
     *(ROOT / "docs/guides" / page for page in ("keys.md", "actors.md", "cluster-actors.md", "durable-actors.md")),
     ROOT / "docs/guides/durable-actors-cpp.md",
+    ROOT / "docs/reference/local-actors.md",
     *(ROOT / "docs/operating" / page for page in ("running.md", "scaling.md", "security.md", "backup.md")),
 ]
 # These would start this test again from within itself.

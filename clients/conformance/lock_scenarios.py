@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import signal
+import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -142,6 +143,25 @@ class SharedLeaseTest(Scenario):
         self.assertEqual(self.peer.call("get", key=lock.bytes("key"))["version"], lock["token"])
         self.client.call("unlock", name=self.name)
         self.assertFalse(self.peer.call("get", key=lock.bytes("key"))["found"])
+
+    def test_a_caller_that_gives_up_before_its_first_answer_leaves_neither_a_place_nor_a_lease(self) -> None:
+        joined: list[Any] = []
+
+        def join_but_answer_too_late(request: Any) -> peer_pb2.StatusDetails:
+            joined.append(self.locks.Acquire(request, timeout=node.DEADLINE).entry)
+            gave_up.wait(node.DEADLINE)
+            return status_of(grpc.StatusCode.UNKNOWN)
+
+        gave_up = threading.Event()
+        self.steps = [join_but_answer_too_late]
+        self.client.send("lock", name=self.name, ttl_ms=600_000, timeout_ms=1000).error()
+        gave_up.set()
+        self.assertTrue(self.peer.call("lock", name=self.name, ttl_ms=60000)["token"])
+        self.peer.call("unlock", name=self.name)
+        with self.assertRaises(grpc.RpcError) as ended:
+            coordination_pb2_grpc.LeaseServiceStub(self.cluster.nodes[0].channel).Describe(
+                coordination_pb2.DescribeLeaseRequest(lease=joined[0].lease), timeout=node.DEADLINE)
+        self.assertEqual(ended.exception.code(), grpc.StatusCode.NOT_FOUND)
 
     def test_a_caller_joins_again_whenever_another_user_has_just_left(self) -> None:
         self.steps = [self.join_just_before_a_release] * 3

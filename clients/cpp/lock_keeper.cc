@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "clients/cpp/boot_clock.h"
+#include "clients/cpp/internal/calls/retrying_calls.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
@@ -36,6 +37,8 @@ absl::Status LockKeeper::AwaitLoss(absl::Duration timeout) const {
 }
 
 void LockKeeper::Observe(LockApi& locks, absl::Duration timeout, const std::stop_token& stop) {
+  // Most locks are released by then, and need no watch on a node.
+  PauseUnlessCancelled(kDisplacementCheck, stop);
   while (!stop.stop_requested()) {
     const auto state = locks.Observe(entry_.name, entry_.token, absl::InfiniteDuration(), timeout, stop);
     if (state.ok() && (!state->holder.has_value() || state->holder->token != entry_.token)) {

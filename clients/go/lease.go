@@ -33,19 +33,23 @@ type Lease struct {
 
 // Grant creates a lease with a TTL of 1 s to 30 days. ctx applies only to this call.
 func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
-	ctx, cancel := context.WithDeadline(ctx, c.deadline(ctx))
-	defer cancel()
-	for {
-		sent := time.Now()
+	return c.newLease(ctx, func(ctx context.Context) (LeaseID, time.Duration, error) {
 		response, err := unaryWrite(ctx, c, kvv1.NewLeaseServiceClient, kvv1.LeaseServiceClient.Grant,
 			func(id requestID) *kvv1.GrantLeaseRequest {
 				return &kvv1.GrantLeaseRequest{TtlMs: millis(ttl), RequestId: id.forKV()}
 			})
-		if err != nil {
-			return nil, err
-		}
-		l := &Lease{ID: LeaseID(response.Lease), client: c, places: &sync.Map{}, orphans: &orphanSet{}}
-		granted := fromMillis(response.TtlMs)
+		return LeaseID(response.GetLease()), fromMillis(response.GetTtlMs()), err
+	})
+}
+
+// newLease asks for a lease with send, which returns its ID and its TTL, and starts to renew it.
+func (c *Client) newLease(ctx context.Context, send func(context.Context) (LeaseID, time.Duration, error)) (*Lease, error) {
+	ctx, cancel := context.WithDeadline(ctx, c.deadline(ctx))
+	defer cancel()
+	for {
+		sent := time.Now()
+		id, granted, err := send(ctx)
+		l := &Lease{ID: id, client: c, places: &sync.Map{}, orphans: &orphanSet{}}
 		// A grant that was slow, or was retried, may have used up its TTL, or even have expired.
 		for err == nil && time.Since(sent) > granted/2 {
 			sent, err = l.sendRenewal(ctx)
@@ -55,6 +59,7 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 			l.held = startTenure(c.lifetime, "lease "+l.ID.String(), granted, sent, renew)
 			return l, nil
 		}
+		// The lease has ended before this client could use it.
 		if !errors.Is(err, ErrNotFound) {
 			return nil, err
 		}
@@ -81,7 +86,11 @@ func (l *Lease) Context() context.Context { return l.held }
 // Revoke ends the lease, which deletes its keys and releases its locks. If it fails, the lease is left to expire.
 func (l *Lease) Revoke(ctx context.Context) error {
 	l.held.end(ErrClosed)
-	_, err := unary(ctx, l.client, exactlyOnce, kvv1.NewLeaseServiceClient, kvv1.LeaseServiceClient.Revoke,
-		&kvv1.RevokeLeaseRequest{Lease: uint64(l.ID)})
+	return l.client.revoke(ctx, l.ID)
+}
+
+func (c *Client) revoke(ctx context.Context, lease LeaseID) error {
+	_, err := unary(ctx, c, exactlyOnce, kvv1.NewLeaseServiceClient, kvv1.LeaseServiceClient.Revoke,
+		&kvv1.RevokeLeaseRequest{Lease: uint64(lease)})
 	return err
 }

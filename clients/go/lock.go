@@ -48,13 +48,21 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration) (*
 }
 
 func (c *Client) lock(ctx context.Context, name string, value []byte, ttl, poll time.Duration) (*Lock, error) {
-	lease, err := c.Grant(ctx, ttl)
+	lease, joined, err := c.joinWithNewLease(ctx, name, value, ttl)
 	if err != nil {
 		return nil, err
 	}
-	a := &acquisition{lease: lease, name: name, value: value}
-	defer a.forget()
-	lock, err := a.run(ctx, poll)
+	var lock *Lock
+	switch {
+	case joined.Acquired:
+		lock = lease.hold(name, joined.Entry)
+	case poll == 0:
+		err = ErrLocked
+	default:
+		a := &acquisition{lease: lease, name: name, token: joined.Entry.GetToken(), ownsLease: true}
+		defer a.forget()
+		lock, err = a.run(ctx, poll)
+	}
 	if err != nil {
 		// Without its lease, not even a delayed request can join the queue. If this fails, the lease expires.
 		cleanUp(ctx, func() { _ = lease.Revoke(context.WithoutCancel(ctx)) })

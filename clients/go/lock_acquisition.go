@@ -27,6 +27,8 @@ type acquisition struct {
 	lease *Lease
 	name  string
 	value []byte
+	// The lease was granted with its place (joinWithNewLease), so polls only wait.
+	ownsLease bool
 	// It is nil before the first poll and after the last.
 	id *requestID
 	// That of its own entry, once a node has reported one.
@@ -174,11 +176,14 @@ func (a *acquisition) sendPoll(ctx context.Context, wait time.Duration) (*kvv1.A
 			id := c.ids.take()
 			a.id = &id
 		}
-		response, err := unary(ctx, c, atLeastOnce, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Acquire,
-			&kvv1.AcquireLockRequest{
-				Name: []byte(a.name), Lease: uint64(a.lease.ID), Value: a.value, WaitMs: millis32(wait),
-				RequestId: a.id.forKV(),
-			})
+		request := &kvv1.AcquireLockRequest{
+			Name: []byte(a.name), Lease: uint64(a.lease.ID), Value: a.value, WaitMs: millis32(wait),
+			RequestId: a.id.forKV(),
+		}
+		if a.ownsLease {
+			request.Token = a.token
+		}
+		response, err := unary(ctx, c, atLeastOnce, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Acquire, request)
 		if err == nil {
 			return response, nil
 		}

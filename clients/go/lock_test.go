@@ -52,7 +52,6 @@ func (n *lockNode) start(t *testing.T) *Client {
 		}
 		switch method {
 		case kvv1.LeaseService_Grant_FullMethodName:
-			time.Sleep(n.grantDelay)
 			request := &kvv1.GrantLeaseRequest{}
 			stream.RecvMsg(request)
 			return stream.SendMsg(&kvv1.GrantLeaseResponse{Lease: 1, TtlMs: request.TtlMs})
@@ -77,7 +76,8 @@ func (n *lockNode) start(t *testing.T) *Client {
 				}
 				return stream.SendMsg(response)
 			}
-			return stream.SendMsg(&kvv1.AcquireLockResponse{Acquired: true, Entry: &kvv1.LockEntry{Token: 7}})
+			time.Sleep(n.grantDelay)
+			return stream.SendMsg(&kvv1.AcquireLockResponse{Acquired: true, Entry: &kvv1.LockEntry{Token: 7, Lease: 1}})
 		case kvv1.KvService_Session_FullMethodName:
 			for r := new(kvv1.SessionRequest); stream.RecvMsg(r) == nil; {
 				get := &kvv1.GetResponse{Version: n.version.Load()}

@@ -12,31 +12,12 @@
 #include "kvstore/leases/lease_listing.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/replan.h"
-#include "kvstore/service/request_identity.h"
 #include "proto/rpc_status.h"
 
 namespace troupe::leases {
 namespace {
 
-constexpr size_t kMaxOwnerBytes = 256;
-
-absl::Status CheckGrant(const kv::v1::GrantLeaseRequest& request) {
-  const Duration ttl = absl::Milliseconds(std::min(request.ttl_ms(), kMaxTtlMs));
-  if (ttl < kMinLeaseTtl || ttl > kMaxLeaseTtl) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("a lease's TTL is from 1 s to 30 days, not ", request.ttl_ms(), " ms"));
-  }
-  if (request.owner().size() <= kMaxOwnerBytes) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat("a lease's owner has at most ", kMaxOwnerBytes, " bytes"));
-}
-
 absl::Status AnotherOwner() { return absl::PermissionDeniedError("the lease has another owner"); }
-
-WriteKey StampedLease(uint64_t lease, const LeaseTerms& terms, Condition condition) {
-  WriteKey write = LeaseRowWrite(LeaseRowKey(lease), EncodeLeaseTerms(terms), std::move(condition));
-  write.stamped = true;
-  return write;
-}
 
 // Returns false if the response is full. `bytes` counts its keys.
 bool AddAttachedKeys(ScanResult& page, size_t& bytes, kv::v1::DescribeLeaseResponse& response) {
@@ -60,31 +41,14 @@ absl::Status LeaseCalls::CheckCall(uint64_t lease) {
   return absl::InvalidArgumentError("a lease's ID is from 1 to 2^63 - 1; use one that Grant returned");
 }
 
-// A retry must reach the same home shard, through any node, to be recognized there. The nonce keeps a copy of the
-// client from getting the ID of a lease that has ended.
-uint64_t LeaseCalls::NewLeaseId(const kv::v1::RequestId* id) {
-  if (id == nullptr) return 1 + random_.Below(kMaxLeaseId);
-  return 1 + Random(id->sequence() ^ id->nonce()).Split(id->client() + table_.cluster_id()).Below(kMaxLeaseId);
-}
-
-Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest request, Instant deadline) {
-  if (absl::Status valid = CheckGrant(request); !valid.ok()) co_return valid;
-  const uint64_t lease = NewLeaseId(IdIn(request));
-  const LeaseTerms terms{request.ttl_ms(), request.owner(), table_.cluster_id()};
-  WriteKeys grant = OneWrite(StampedLease(lease, terms, Condition::IfAbsent()));
-  if (absl::Status identified = IdentifyWrite(IdIn(request), grant); !identified.ok()) co_return identified;
-  const absl::StatusOr<std::vector<WriteOutcome>> outcomes =
-      co_await table_.router().Write(std::move(grant), deadline - table_.Now());
-  if (!outcomes.ok()) co_return outcomes.status();
-  if (!outcomes->front().condition_held) {
-    co_return absl::AlreadyExistsError("the lease's ID is in use; nothing was done; call again with a new request_id");
-  }
-  // Whoever repeats a request ID gets the first outcome, so only a read proves the owner. Revoke will need that.
-  table_.seen().Put(lease, {});
-  if (!terms.owner.empty()) (void)shard_runner_.Start(table_.Find(lease, "", deadline), deadline);
+Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest request, Instant deadline) const {
+  const absl::StatusOr<GrantedLease> granted = co_await granter_.Grant(request, deadline - table_.Now());
+  if (!granted.ok()) co_return granted.status();
+  // Revoke will need to know the owner.
+  if (!request.owner().empty()) (void)shard_runner_.Start(table_.Find(granted->lease, "", deadline), deadline);
   kv::v1::GrantLeaseResponse response;
-  response.set_lease(lease);
-  response.set_ttl_ms(terms.ttl_ms);
+  response.set_lease(granted->lease);
+  response.set_ttl_ms(request.ttl_ms());
   co_return std::move(response);
 }
 
@@ -97,31 +61,29 @@ Task<kv::v1::KeepLeaseAliveResponse> LeaseCalls::KeepAlive(kv::v1::KeepLeaseAliv
   const absl::StatusOr<WriteOutcome> renewed = co_await table_.Write(kShardOfTag, std::move(renewal), deadline);
   if (!renewed.ok()) co_return renewed.status();
   if (!renewed->condition_held) co_return LeaseEnded(request.lease());
-  table_.seen().Put(request.lease(), {renewed->version, live->lease.terms.owner});
+  table_.seen().Put(request.lease(), {renewed->version, live->lease.terms.owner, live->lease.terms.own_key});
   kv::v1::KeepLeaseAliveResponse response;
   response.set_ttl_ms(live->lease.terms.ttl_ms);
   co_return std::move(response);
 }
 
 Task<LeaseTable::WrittenAndScanned> LeaseCalls::End(uint64_t lease, std::string owner, Instant deadline) const {
-  const auto remove = [&](uint64_t version) {
+  const auto remove = [&](const std::string& own_key, const Condition& condition) {
     table_.seen().Erase(lease);
-    const Condition condition = version == 0 ? Condition::IfPresent() : Condition::IfVersion(version);
-    return table_.WriteAndScan(kShardOfTag, OneWrite(LeaseRowWrite(LeaseRowKey(lease), std::nullopt, condition)),
-                               ShardRecordScan(lease), deadline);
+    return table_.WriteAndScan(kShardOfTag, LeaseRemoval(lease, own_key, condition), ShardRecordScan(lease), deadline);
   };
   const std::optional<LeaseTable::SeenLease> seen = table_.seen().Find(lease);
-  if (seen.has_value() && (owner.empty() || (owner == seen->owner && seen->version != 0))) {
+  if (seen.has_value() && owner.empty()) co_return co_await remove(seen->own_key, Condition::IfPresent());
+  if (seen.has_value() && owner == seen->owner) {
     // An ID can be granted again, so the owner is certain only for the version that was seen.
-    const uint64_t version = owner.empty() ? 0 : seen->version;
-    absl::StatusOr<LeaseTable::WrittenAndScanned> removed = co_await remove(version);
-    if (!removed.ok() || removed->outcome.condition_held || !removed->outcome.before.has_value())
-      co_return std::move(removed);
+    absl::StatusOr<LeaseTable::WrittenAndScanned> removed =
+        co_await remove(seen->own_key, Condition::IfVersion(seen->version));
+    if (!removed.ok() || removed->outcome.condition_held) co_return std::move(removed);
   }
   const absl::StatusOr<LeaseTable::LiveLease> live = co_await table_.Find(lease, "", deadline);
   if (!live.ok()) co_return live.status();
   if (!live->lease.IsLiveFor(table_.cluster_id(), owner)) co_return AnotherOwner();
-  co_return co_await remove(0);
+  co_return co_await remove(live->lease.terms.own_key, Condition::IfPresent());
 }
 
 Task<kv::v1::RevokeLeaseResponse> LeaseCalls::Revoke(kv::v1::RevokeLeaseRequest request, Instant deadline) const {
@@ -170,6 +132,7 @@ Task<absl::Status> LeaseCalls::SetKeys(ShardMap map, uint64_t lease, kv::v1::Des
   constexpr size_t kPagesAtOnce = 4;
   absl::StatusOr<std::vector<ShardId>> shards = co_await table_.RecordedShards(lease, deadline);
   if (!shards.ok()) co_return shards.status();
+  shards->push_back(map.ShardOf(LeaseRowKey(lease)));  // for the lease's own key
   shards = LiveShardsOfRecords(*shards, map);
   response.clear_keys();
   response.clear_more_keys();

@@ -38,15 +38,19 @@ Task<absl::Status> LeaseReaper::Run(ReaperJob job) {
   return job.kind == ReaperJob::kCleanUp ? CleanUp(job, deadline) : Verify(job, deadline);
 }
 
-Task<absl::Status> LeaseReaper::Load(ShardId shard) {
+Future<ScanResult> LeaseReaper::ScanOwnReplica(ShardId shard, ScanShard scan) const {
   const absl::StatusOr<Address<Replica>> replica =
       host_.cluster.system().Lookup<Replica>(ReplicaName(shard, host_.cluster.self().name));
-  if (!replica.ok()) co_return replica.status();
-  ScanShard scan = LeaseRowScan("");
+  if (!replica.ok()) return ResolvedFuture<ScanResult>(replica.status());
   scan.freshness.min_revision = 1;
+  return replica->Ask(std::move(scan), kDefaultTimeout);
+}
+
+Task<absl::Status> LeaseReaper::Load(ShardId shard) {
+  ScanShard scan = LeaseRowScan("");
   uint64_t last_lease = 0;
   while (true) {
-    const absl::StatusOr<ScanResult> page = co_await replica->Ask(scan, kDefaultTimeout);
+    const absl::StatusOr<ScanResult> page = co_await ScanOwnReplica(shard, scan);
     if (!page.ok()) co_return page.status();
     for (const KeyRecord& row : page->entries) Schedule(shard, row, page->clock, last_lease);
     if (!page->more) co_return absl::OkStatus();
@@ -102,7 +106,10 @@ Task<absl::Status> LeaseReaper::Expire(ReaperJob job, Instant deadline) {
   }
   const std::optional<std::string> extended = Extension(job.shard, *row->record, row->clock);
   // The version makes a renewal win. Writing locally keeps a deposed leader from ignoring its successor's grace period.
-  WriteKeys change = OneWrite(LeaseRowWrite(key, extended, Condition::IfVersion(row->record->version)));
+  const Condition unchanged = Condition::IfVersion(row->record->version);
+  WriteKeys change = extended.has_value()
+                         ? OneWrite(LeaseRowWrite(key, extended, unchanged))
+                         : LeaseRemoval(job.lease, DecodeLease(row->record->value).terms.own_key, unchanged);
   change.adds_data = false;
   const absl::StatusOr<std::vector<WriteOutcome>> outcomes =
       co_await host_.table.router().WriteLocally(job.shard, std::move(change), deadline - host_.table.Now());
@@ -115,6 +122,9 @@ Task<absl::Status> LeaseReaper::Expire(ReaperJob job, Instant deadline) {
 }
 
 Task<absl::Status> LeaseReaper::CleanUp(ReaperJob job, Instant deadline) {
+  // Most leases leave nothing behind. This replica has applied the lease's end, so it can tell without a quorum.
+  const absl::StatusOr<ScanResult> records = co_await ScanOwnReplica(job.shard, ShardRecordScan(job.lease));
+  if (!records.ok() || records->entries.empty()) co_return records.status();
   const absl::StatusOr<LeaseTable::LiveLease> live = co_await host_.table.Find(job.lease, "", deadline);
   if (!absl::IsNotFound(live.status())) co_return live.status();
   co_return co_await host_.cleaner.CleanUp(job.lease, deadline);

@@ -47,6 +47,7 @@ class LeaseReaper : public Actor<LeaseReaper> {
  private:
   // After an error the job is retried.
   Task<absl::Status> Run(ReaperJob job);
+  Future<ScanResult> ScanOwnReplica(ShardId shard, ScanShard scan) const;
   Task<absl::Status> Load(ShardId shard);
   Task<absl::Status> Expire(ReaperJob job, Instant deadline);
   Task<absl::Status> CleanUp(ReaperJob job, Instant deadline);

@@ -26,6 +26,7 @@ internal::v1::LeaseRow RowOfTerms(const LeaseTerms& terms) {
   row.set_ttl_ms(terms.ttl_ms);
   row.set_owner(terms.owner);
   row.set_cluster_id(terms.cluster_id);
+  row.set_own_key(terms.own_key);
   return row;
 }
 
@@ -37,6 +38,14 @@ std::string ShardRecordKey(uint64_t lease, ShardId shard) { return absl::StrCat(
 
 std::string ParticipantKey(uint64_t lease, SlotRange slots) {
   return absl::StrCat(kParticipantRowPrefix, TagWithin(slots), "/", FormatLeaseId(lease));
+}
+
+uint64_t NextLeaseInBucket(uint64_t start, int bucket) {
+  for (uint64_t lease = start;; lease = lease % kMaxLeaseId + 1) {
+    // The row's tag, as FormatLeaseId gives it, but without an allocation.
+    const absl::AlphaNum tag(absl::Hex(lease, absl::kZeroPad16));
+    if (SlotOf({tag.data(), tag.size()}) / kSlotsPerBucket == bucket) return lease;
+  }
 }
 
 std::optional<LeaseRowName> ParseLeaseRowKey(std::string_view key) {
@@ -84,7 +93,7 @@ StoredLease DecodeLease(std::string_view value) {
   internal::v1::LeaseRow row;
   const int row_bytes = static_cast<int>(value.size()) - kStampBytes;
   if (row_bytes < 0 || !row.ParseFromArray(value.data() + kStampBytes, row_bytes)) return {};
-  return {.terms = {row.ttl_ms(), row.owner(), row.cluster_id()},
+  return {.terms = {row.ttl_ms(), row.owner(), row.cluster_id(), row.own_key()},
           .renewed_at = ReadBigEndian(value.substr(0, kStampBytes)),
           .extended_to = row.extended_to()};
 }

@@ -4,8 +4,10 @@
 //   l/{HEX}/S    shard record, next to it                empty; says that shard S may have keys of the lease
 //   p/{T}/HEX    participant row, in shard S             the cluster ID, or kClosedParticipant
 //
-// {T} is a tag that routes to S. Keys are attached only under a guard on the version of the participant row, and that
-// row is deleted only when none of them remains.
+// A lease's own key (lease_granter.h) is named in the lease row, and needs no other row.
+//
+// {T} is a tag that routes to S. All other keys are attached only under a guard on the version of the participant row,
+// and that row is deleted only when none of them remains.
 //
 // When S splits, each child gets the participant row under its own tag, and the record stands for both. A child without
 // keys of the lease then deletes its row (kvstore/replica/commands/inheritance_cleanup.h).
@@ -31,6 +33,8 @@ inline constexpr char kClosedParticipant[] = "closed";
 std::string LeaseRowKey(uint64_t lease);
 std::string ShardRecordKey(uint64_t lease, ShardId shard);
 std::string ParticipantKey(uint64_t lease, SlotRange slots);
+// The first ID from `start` on whose row is in the bucket. That takes kBuckets hashes on average.
+uint64_t NextLeaseInBucket(uint64_t start, int bucket);
 
 struct LeaseRowName {
   enum class Type { kLease, kShardRecord, kParticipant };
@@ -45,6 +49,7 @@ struct LeaseTerms {
   uint64_t ttl_ms = 0;
   std::string owner;
   std::string cluster_id;
+  std::string own_key = {};  // empty for none
 };
 // The value for a write with WriteKey::stamped.
 std::string EncodeLeaseTerms(const LeaseTerms& terms);

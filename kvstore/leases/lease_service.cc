@@ -25,7 +25,8 @@ struct LeaseService::Parts {
         read_runner(cluster.system(), kMaxShardTasks),
         cleaner(table, shard_runner),
         attacher(table, cleaner, runner),
-        calls(table, cleaner, read_runner, random),
+        granter(table, random),
+        calls(table, granter, cleaner, read_runner),
         agenda(std::make_shared<leases::ReaperAgenda>(router.executor())) {}
 
   template <typename Method, typename Request, typename Response>
@@ -40,7 +41,8 @@ struct LeaseService::Parts {
   const TaskRunner read_runner;   // the same for reads, which must not crowd out a cleanup
   const leases::LeaseCleaner cleaner;
   leases::LeaseAttacher attacher;
-  leases::LeaseCalls calls;
+  leases::LeaseGranter granter;
+  const leases::LeaseCalls calls;
   const std::shared_ptr<leases::ReaperAgenda> agenda;
   std::atomic<uint64_t> expired = 0;
 };
@@ -60,6 +62,11 @@ LeaseGuards& LeaseService::guards() { return parts_->attacher; }
 void LeaseService::Grant(const kv::v1::GrantLeaseRequest& request, Duration timeout,
                          Done<kv::v1::GrantLeaseResponse> done) {
   parts_->Call(&leases::LeaseCalls::Grant, request, timeout, std::move(done));
+}
+
+Future<GrantedLease> LeaseService::GrantWithKey(const kv::v1::GrantLeaseRequest& request, const std::string& key_prefix,
+                                                std::string value, Duration timeout) {
+  return parts_->granter.GrantWithKey(request, key_prefix, std::move(value), timeout);
 }
 
 void LeaseService::KeepAlive(const kv::v1::KeepLeaseAliveRequest& request, Duration timeout,

@@ -5,15 +5,17 @@
 // the home records the shard. When the lease has ended, those records say where keys remain to be deleted. The leader
 // of each shard expires its leases and finishes interrupted cleanups.
 //
-// Read next: lease_rows.h, lease_attacher.h, lease_cleaner.h, lease_reaper.h.
+// Read next: lease_rows.h, lease_granter.h, lease_attacher.h, lease_cleaner.h, lease_reaper.h.
 #ifndef TROUPE_KVSTORE_LEASES_LEASE_SERVICE_H_
 #define TROUPE_KVSTORE_LEASES_LEASE_SERVICE_H_
 
 #include <cstdint>
 #include <memory>
+#include <string>
 
 #include "actor/base/random.h"
 #include "actor/base/time.h"
+#include "actor/message/future.h"
 #include "cluster/operators/done.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
@@ -23,6 +25,11 @@ class Cluster;
 class LeaseGuards;
 class Router;
 class ShardListener;
+
+struct GrantedLease {
+  uint64_t lease = 0;
+  uint64_t version = 0;  // that of its own key, or else of its row
+};
 
 struct LeaseCounters {
   uint64_t led_here = 0;  // the leases whose home shard this node leads now
@@ -42,6 +49,10 @@ class LeaseService {
   LeaseGuards& guards();
 
   void Grant(const kv::v1::GrantLeaseRequest& request, Duration timeout, Done<kv::v1::GrantLeaseResponse> done);
+  // Grants a lease and attaches a key in one write, which has been sent when this returns. The key is `key_prefix`,
+  // which has a complete {tag}, followed by the lease's ID. Needs kOwnKeyVersion.
+  Future<GrantedLease> GrantWithKey(const kv::v1::GrantLeaseRequest& request, const std::string& key_prefix,
+                                    std::string value, Duration timeout);
   void KeepAlive(const kv::v1::KeepLeaseAliveRequest& request, Duration timeout,
                  Done<kv::v1::KeepLeaseAliveResponse> done);
   void Revoke(const kv::v1::RevokeLeaseRequest& request, Duration timeout, Done<kv::v1::RevokeLeaseResponse> done);

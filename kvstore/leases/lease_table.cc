@@ -15,6 +15,23 @@ WriteKey LeaseRowWrite(std::string key, std::optional<std::string> value, Condit
       .key = std::move(key), .value = std::move(value), .condition = std::move(condition), .kind = SystemKind::kLease};
 }
 
+WriteKey StampedLease(uint64_t lease, const LeaseTerms& terms, Condition condition) {
+  WriteKey write = LeaseRowWrite(LeaseRowKey(lease), EncodeLeaseTerms(terms), std::move(condition));
+  write.stamped = true;
+  return write;
+}
+
+WriteKeys LeaseRemoval(uint64_t lease, const std::string& own_key, Condition condition) {
+  WriteKeys removal = OneWrite(LeaseRowWrite(LeaseRowKey(lease), std::nullopt, std::move(condition)));
+  if (own_key.empty()) return removal;
+  removal.writes.front().step.role = TxnStep::Role::kCompare;
+  removal.writes.push_back(
+      {.key = LeaseRowKey(lease), .kind = SystemKind::kLease, .step = {TxnStep::Role::kOnSuccess}});
+  removal.writes.push_back(
+      {.key = own_key, .lease = lease, .step = {TxnStep::Role::kOnSuccess, TxnStep::Action::kReleaseLease}});
+  return removal;
+}
+
 ScanShard LeaseRowScan(std::string prefix) {
   return {.request = {.prefix = std::move(prefix),
                       .max_entries = kMaxPageEntries,
@@ -85,7 +102,7 @@ Task<LeaseTable::LiveLease> LeaseTable::Find(uint64_t lease, std::string owner, 
   }
   LiveLease found{DecodeLease(row->record->value), row->clock};
   if (!found.lease.IsLiveFor(cluster_id(), owner)) co_return LeaseEnded(lease);
-  seen_.Put(lease, {row->record->version, found.lease.terms.owner});
+  seen_.Put(lease, {row->record->version, found.lease.terms.owner, found.lease.terms.own_key});
   co_return std::move(found);
 }
 

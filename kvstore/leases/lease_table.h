@@ -21,7 +21,11 @@ namespace troupe::leases {
 
 // A write of a row of SystemKind::kLease. Without a value it deletes.
 WriteKey LeaseRowWrite(std::string key, std::optional<std::string> value, Condition condition = {});
-// A request for a page of such rows.
+// Writes the lease's row, with the shard's clock as the time of its renewal.
+WriteKey StampedLease(uint64_t lease, const LeaseTerms& terms, Condition condition);
+// Ends a lease, and deletes its own key if it has one. The first outcome says whether the row met the condition.
+WriteKeys LeaseRemoval(uint64_t lease, const std::string& own_key, Condition condition);
+// A request for a page of lease rows.
 ScanShard LeaseRowScan(std::string prefix);
 ScanShard ShardRecordScan(uint64_t lease);
 // The live shards that these records stand for, each once. For a shard that `map` does not have yet, that is its
@@ -63,8 +67,9 @@ class LeaseTable {
   // The leases of this cluster that this node has seen alive. They may have ended since, so an entry only saves the
   // read before a conditional write.
   struct SeenLease {
-    uint64_t version = 0;  // that of its row
-    std::string owner;
+    uint64_t version = 0;      // that of its row
+    std::string owner = {};    // empty if it has none, or if that is not known
+    std::string own_key = {};  // as in LeaseTerms
   };
   RecentCache<uint64_t, SeenLease>& seen() const { return seen_; }
 

@@ -16,10 +16,12 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/cluster.h"
 #include "cluster/health/capacity.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/keyspace/split_error.h"
+#include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_queue.h"
 #include "kvstore/locks/queue_watch.h"
 #include "kvstore/service/kv_service.h"
@@ -101,6 +103,29 @@ kv::v1::TxnRequest LeaveTxn(const kv::v1::ReleaseLockRequest& request) {
   return txn;
 }
 
+kv::v1::GrantLeaseRequest GrantOf(const kv::v1::AcquireLockRequest& request) {
+  kv::v1::GrantLeaseRequest grant;
+  grant.set_ttl_ms(request.lease_ttl_ms());
+  grant.set_owner(request.owner());
+  if (request.has_request_id()) *grant.mutable_request_id() = request.request_id();
+  return grant;
+}
+
+absl::Status CheckLockAndLease(const std::string& name, uint64_t lease) {
+  if (lease != 0 && lease <= kMaxLeaseId) return CheckLockName(name);
+  return absl::InvalidArgumentError("a lock needs a lease: an ID that Grant returned, or a TTL from 1 s to 30 days");
+}
+
+absl::Status CheckAcquire(const kv::v1::AcquireLockRequest& request) {
+  if (request.value().size() > kMaxLockValueBytes) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("a lock's value has at most ", kMaxLockValueBytes, " bytes, not ", request.value().size()));
+  }
+  if (request.lease_ttl_ms() == 0) return CheckLockAndLease(request.name(), request.lease());
+  if (request.lease() == 0 && request.token() == 0) return CheckLockName(request.name());
+  return absl::InvalidArgumentError("lease_ttl_ms asks for a new lease, so lease and token must be 0");
+}
+
 absl::Status QueueFull(const std::string& name) {
   return absl::ResourceExhaustedError(absl::StrCat("the queue of lock ", KeyForPeople(name), " has ", kMaxLockQueue,
                                                    " entries already; nothing was done; try again later"));
@@ -111,6 +136,14 @@ absl::Status PlaceLost(const kv::v1::AcquireLockRequest& request) {
       "lease ", FormatLeaseId(request.lease()), " is no longer in the queue of lock ", KeyForPeople(request.name()),
       ": it has ended, or its key was released or overwritten; call Release, then Acquire with a live lease"));
 }
+
+// What the write that joins a queue has done.
+struct Joined {
+  uint64_t lease = 0;
+  // That of the entry, if this request or an earlier attempt with its ID has created it; otherwise 0.
+  uint64_t own_token = 0;
+  uint64_t revision = 0;  // the shard's, after the write
+};
 
 // An error after the join, for which "nothing was done" would be wrong.
 absl::Status StillQueued(absl::Status status) {
@@ -123,8 +156,9 @@ absl::Status StillQueued(absl::Status status) {
 // The tasks all run in the runner's actor.
 class LockService::Calls {
  public:
-  Calls(Cluster& cluster, KvService& kv, WatchService& watch, size_t max_waiters)
+  Calls(Cluster& cluster, KvService& kv, LeaseService& leases, WatchService& watch, size_t max_waiters)
       : kv_(kv),
+        leases_(leases),
         watch_(watch),
         max_waiters_(max_waiters),
         reader_(cluster.system(), kv.router(), max_waiters + kMaxWorkingCalls),
@@ -135,20 +169,28 @@ class LockService::Calls {
     std::shared_ptr<QueueWatch> watch = FindWatch(request.name());
     const absl::Status admitted = co_await Admit(request, watch.get(), times.deadline);
     if (!admitted.ok()) co_return AsRefusal(admitted);
-    uint64_t own_token = 0;
+    // Nobody renews a new lease before its caller has learned the ID.
+    if (request.lease_ttl_ms() != 0) times.wait_until = Now();
+    Joined joined;
     Instant read_at = Now();
-    absl::StatusOr<QueueReader::Result> queue = co_await Join(request, times, own_token);
+    absl::StatusOr<QueueReader::Result> queue = co_await JoinAndRead(request, times, joined);
     if (!queue.ok()) co_return queue.status();
+    request.set_lease(joined.lease);
     ReportIfLong(request.name(), (*queue)->entries.size());
+    const bool has_joined_now = request.token() == 0 && joined.own_token != 0;
+    if (has_joined_now && PlaceOfLease(**queue, joined.lease) >= kMaxLockQueue) {
+      co_return co_await LeaveFullQueue(request, joined.own_token, times.deadline);
+    }
     kv::v1::AcquireLockResponse response;
     while (true) {
       const std::vector<kv::v1::LockEntry>& entries = (*queue)->entries;
       const size_t ahead = PlaceOfLease(**queue, request.lease());
       if (ahead == kMaxEntriesRead)
         co_return StillQueued(absl::ResourceExhaustedError("the queue is too long to read"));
-      if (ahead == entries.size()) co_return PlaceLost(request);
+      if (ahead == entries.size() || (request.token() != 0 && entries[ahead].token() != request.token()))
+        co_return PlaceLost(request);
       *response.mutable_entry() = entries[ahead];
-      response.set_joined_earlier(request.has_request_id() && response.entry().token() != own_token);
+      response.set_joined_earlier(request.has_request_id() && response.entry().token() != joined.own_token);
       SetPlace(ahead, entries.front(), response);
       if (response.acquired() || Now() >= times.wait_until) co_return std::move(response);
       queue->reset();
@@ -167,8 +209,8 @@ class LockService::Calls {
   }
 
   Task<kv::v1::ReleaseLockResponse> Release(kv::v1::ReleaseLockRequest request, Instant deadline) {
-    if (absl::Status valid = CheckCall(request.name(), request.lease()); !valid.ok()) co_return valid;
-    const absl::StatusOr<kv::v1::TxnResponse> left = co_await Commit(LeaveTxn(request), deadline);
+    if (absl::Status valid = CheckLockAndLease(request.name(), request.lease()); !valid.ok()) co_return valid;
+    const absl::StatusOr<kv::v1::TxnResponse> left = co_await Call(kv_, &KvService::Txn, LeaveTxn(request), deadline);
     if (!left.ok()) co_return left.status();
     kv::v1::ReleaseLockResponse response;
     response.set_released(left->succeeded());
@@ -207,27 +249,22 @@ class LockService::Calls {
   size_t waiters() const { return waiters_; }
 
  private:
-  static absl::Status CheckCall(const std::string& name, uint64_t lease) {
-    if (lease != 0 && lease <= kMaxLeaseId) return CheckLockName(name);
-    return absl::InvalidArgumentError("a lock needs a lease; use an ID that Grant returned");
-  }
-
-  Future<kv::v1::TxnResponse> Commit(const kv::v1::TxnRequest& txn, Instant deadline) {
-    auto [future, reply] = MakeFuture<kv::v1::TxnResponse>();
-    kv_.Txn(txn, deadline - Now(), std::move(reply));
+  // Calls a method of a service.
+  template <typename Service, typename Request, typename Response>
+  Future<Response> Call(Service& service, void (Service::*method)(const Request&, Duration, Done<Response>),
+                        const Request& request, Instant deadline) {
+    auto [future, reply] = MakeFuture<Response>();
+    (service.*method)(request, deadline - Now(), std::move(reply));
     return std::move(future);
   }
 
-  // Checks the request and the length of the queue. Meanwhile it gets the lease's guard, so that Join writes at once.
+  // Checks the request, and gets the guard of its lease, so that the write that joins the queue is sent at once.
   Task<absl::Status> Admit(const kv::v1::AcquireLockRequest& request, const QueueWatch* watch, Instant deadline) {
-    if (absl::Status valid = CheckCall(request.name(), request.lease()); !valid.ok()) co_return valid;
-    if (request.value().size() > kMaxLockValueBytes) {
-      co_return absl::InvalidArgumentError(
-          absl::StrCat("a lock's value has at most ", kMaxLockValueBytes, " bytes, not ", request.value().size()));
-    }
-    const ShardId shard = kv_.router().map().ShardOf(LockPrefix(request.name()));
-    Future<WriteKey> attaching = kv_.txn_writer().lease_guards().GuardFor(request.lease(), shard, deadline - Now());
-    if (watch == nullptr || !watch->HasPlaceFor(request.lease())) {
+    if (absl::Status valid = CheckAcquire(request); !valid.ok() || request.token() != 0) co_return valid;
+    // A request for a new lease may be the retry of one that has joined, which only its write can tell.
+    if (request.lease_ttl_ms() != 0) co_return absl::OkStatus();
+    // A long queue has a watch (ReportIfLong). Most queues are short, so the others are joined without reading them.
+    if (watch != nullptr && watch->IsFullFor(request.lease())) {
       const absl::StatusOr<QueueReader::Result> queue = co_await reader_.Read(request.name(), deadline);
       if (!queue.ok()) co_return queue.status();
       const size_t length = (*queue)->entries.size();
@@ -235,33 +272,89 @@ class LockService::Calls {
       if (length >= kMaxLockQueue && PlaceOfLease(**queue, request.lease()) == length)
         co_return QueueFull(request.name());
     }
-    const absl::StatusOr<WriteKey> guard = co_await std::move(attaching);
-    // After a split, Join's transaction gets the child's guard.
+    const ShardId shard = kv_.router().map().ShardOf(LockPrefix(request.name()));
+    const absl::StatusOr<WriteKey> guard =
+        co_await kv_.txn_writer().lease_guards().GuardFor(request.lease(), shard, deadline - Now());
+    // After a split, the transaction that joins gets the child's guard.
     co_return IsSplit(guard.status()) ? absl::OkStatus() : guard.status();
   }
 
-  // Gives the queue with the lease in it, unless that has left again. Sets `own_token` if this request, or an earlier
-  // attempt with its ID, has created the entry.
-  Task<QueueReader::Result> Join(const kv::v1::AcquireLockRequest& request, CallTimes times, uint64_t& own_token) {
-    if (const std::optional<uint64_t> known = waiting_joins_.Find(JoinIdOf(request))) {
-      own_token = *known;
+  // Gives the queue with the lease in it, unless that has left again.
+  Task<QueueReader::Result> JoinAndRead(const kv::v1::AcquireLockRequest& request, CallTimes times, Joined& joined) {
+    const std::optional<uint64_t> known =
+        request.token() != 0 ? request.token() : waiting_joins_.Find(JoinIdOf(request));
+    if (known.has_value()) {
+      joined = {.lease = request.lease(), .own_token = *known};
       absl::StatusOr<QueueReader::Result> again = co_await reader_.Read(request.name(), times.read_until);
       if (!again.ok()) co_return StillQueued(again.status());
       co_return std::move(again);
     }
-    // Also for a lease that is in the queue: the shard must learn the request ID, and the guard checks the lease.
-    Future<kv::v1::TxnResponse> joining = Commit(JoinTxn(request), times.deadline);
+    Future<Joined> joining = Join(request, times.deadline);
     Future<QueueReader::Result> reading = reader_.Read(request.name(), times.read_until);
-    const absl::StatusOr<kv::v1::TxnResponse> joined = co_await std::move(joining);
-    if (!joined.ok()) co_return AsRefusal(joined.status());
-    if (joined->succeeded() && !joined->results().empty()) own_token = joined->results(0).version();
+    const absl::StatusOr<Joined> written = co_await std::move(joining);
+    if (!written.ok()) co_return AsRefusal(written.status());
+    joined = *written;
     absl::StatusOr<QueueReader::Result> queue = co_await std::move(reading);
-    if (queue.ok() && (*queue)->revision < joined->revision())
+    if (queue.ok() && (*queue)->revision < joined.revision)
       queue = co_await reader_.Read(request.name(), times.read_until);
     if (!queue.ok()) co_return StillQueued(queue.status());
-    if (request.has_request_id() && PlaceOfLease(**queue, request.lease()) > 0)
-      waiting_joins_.Put(JoinIdOf(request), own_token);
+    if (request.has_request_id() && request.lease() != 0 && PlaceOfLease(**queue, request.lease()) > 0)
+      waiting_joins_.Put(JoinIdOf(request), joined.own_token);
     co_return std::move(queue);
+  }
+
+  Future<Joined> Join(const kv::v1::AcquireLockRequest& request, Instant deadline) {
+    if (request.lease_ttl_ms() == 0) return JoinWithLease(request, deadline);
+    if (kv_.router().routes().shared_map()->version < kOwnKeyVersion)
+      return runner_.Start(GrantAndJoin(request, deadline), deadline);
+    auto [joined, reply] = MakeFuture<Joined>();
+    leases_.GrantWithKey(GrantOf(request), LockPrefix(request.name()), request.value(), deadline - Now())
+        .Then([reply = std::move(reply)](const absl::StatusOr<GrantedLease>& granted) mutable {
+          if (!granted.ok()) return reply(granted.status());
+          reply(Joined{.lease = granted->lease, .own_token = granted->version, .revision = granted->version});
+        });
+    return std::move(joined);
+  }
+
+  // This writes also for a lease that is in the queue: the shard must learn the request ID, and the guard checks the
+  // lease.
+  Future<Joined> JoinWithLease(const kv::v1::AcquireLockRequest& request, Instant deadline) {
+    auto [joined, reply] = MakeFuture<Joined>();
+    kv_.Txn(JoinTxn(request), deadline - Now(),
+            [lease = request.lease(), reply = std::move(reply)](absl::StatusOr<kv::v1::TxnResponse> txn) mutable {
+              if (!txn.ok()) return reply(txn.status());
+              const bool created = txn->succeeded() && !txn->results().empty();
+              reply(Joined{lease, created ? txn->results(0).version() : 0, txn->revision()});
+            });
+    return std::move(joined);
+  }
+
+  // For a cluster that may still go back to the previous release, whose nodes would not delete a lease's own key.
+  Task<Joined> GrantAndJoin(kv::v1::AcquireLockRequest request, Instant deadline) {
+    const absl::StatusOr<kv::v1::GrantLeaseResponse> granted =
+        co_await Call(leases_, &LeaseService::Grant, GrantOf(request), deadline);
+    if (!granted.ok()) co_return granted.status();
+    request.set_lease(granted->lease());
+    // The grant has used the ID. The join needs none, since a duplicate finds the entry, or that the lease has ended.
+    request.clear_request_id();
+    co_return co_await JoinWithLease(request, deadline);
+  }
+
+  // Undoes a join that has made the queue too long, and gives the error for its caller.
+  Task<absl::Status> LeaveFullQueue(const kv::v1::AcquireLockRequest& request, uint64_t token, Instant deadline) {
+    absl::Status left;
+    if (request.lease_ttl_ms() != 0) {
+      kv::v1::RevokeLeaseRequest revoke;
+      revoke.set_lease(request.lease());
+      left = (co_await Call(leases_, &LeaseService::Revoke, revoke, deadline)).status();
+    } else {
+      kv::v1::ReleaseLockRequest release;
+      release.set_name(request.name());
+      release.set_lease(request.lease());
+      release.set_token(token);
+      left = (co_await Release(release, deadline)).status();
+    }
+    co_return left.ok() ? AsRefusal(QueueFull(request.name())) : StillQueued(left);
   }
 
   std::shared_ptr<QueueWatch> FindWatch(const std::string& name) const {
@@ -323,6 +416,7 @@ class LockService::Calls {
   }
 
   KvService& kv_;
+  LeaseService& leases_;
   WatchService& watch_;
   const size_t max_waiters_;
   std::atomic<size_t> waiters_ = 0;
@@ -337,8 +431,8 @@ class LockService::Calls {
   const TaskRunner runner_;
 };
 
-LockService::LockService(Cluster& cluster, KvService& kv, WatchService& watch, size_t max_waiters)
-    : calls_(std::make_unique<Calls>(cluster, kv, watch, max_waiters)) {}
+LockService::LockService(Cluster& cluster, KvService& kv, LeaseService& leases, WatchService& watch, size_t max_waiters)
+    : calls_(std::make_unique<Calls>(cluster, kv, leases, watch, max_waiters)) {}
 
 LockService::~LockService() = default;
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/leases/test_leases.h"
 #include "kvstore/watch/watch_service.h"
@@ -63,7 +64,7 @@ class LockServiceTest : public LeaseFixture {
   }
 
   WatchService watch_{cluster_, router_};
-  LockService locks_{cluster_, kv_, watch_, kWaiterLimit};
+  LockService locks_{cluster_, kv_, leases_, watch_, kWaiterLimit};
 };
 
 TEST(LockKeysTest, AllKeysOfAQueueShareATag) {
@@ -242,6 +243,109 @@ TEST_F(LockServiceTest, TheQueueAndTheWaitersOfANodeAreLimited) {
   ASSERT_TRUE(simulator_.RunUntil([&] { return locks_.waiters() == kWaiterLimit; }, Seconds(1)));
   EXPECT_TRUE(absl::IsResourceExhausted(Acquire(Request(leases.back(), kLongWait)).status()));
   EXPECT_TRUE(Acquire(Request(leases.front(), kLongWait)).value().acquired());
+}
+
+TEST_F(LockServiceTest, ACallWithATokenOnlyWaits) {
+  const uint64_t holder = Grant(), next = Grant();
+  ASSERT_TRUE(Acquire(Request(holder)).value().acquired());
+  AcquireLockRequest again = Request(next, kLongWait);
+  again.set_token(Acquire(Request(next)).value().entry().token());
+  const auto waiting = Begin(locks_, &LockService::Acquire, again);
+  ASSERT_TRUE(Release(holder));
+  EXPECT_TRUE(Soon(waiting).value().acquired());
+  ASSERT_TRUE(Release(next));
+  EXPECT_TRUE(absl::IsNotFound(Acquire(again).status())) << "it has joined again";
+  ASSERT_TRUE(Acquire(Request(next)).value().acquired());
+  EXPECT_TRUE(absl::IsNotFound(Acquire(again).status())) << "it has taken a later entry for its own";
+}
+
+// A lock with a lease of its own works alike before an upgrade is finalized and after.
+class OwnLeaseTest : public LockServiceTest, public testing::WithParamInterface<uint32_t> {
+ protected:
+  OwnLeaseTest() { GiveRoutesAMap(/*epoch=*/2, GetParam()); }
+
+  static AcquireLockRequest WithNewLease(uint64_t sequence, Duration ttl = absl::Hours(1)) {
+    AcquireLockRequest request = Request(/*lease=*/0, kLongWait, "value");
+    request.set_lease_ttl_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(ttl)));
+    request.set_owner("ada");
+    *request.mutable_request_id() = IdOfWrite(sequence);
+    return request;
+  }
+  std::vector<std::string> KeysOf(uint64_t lease) {
+    kv::v1::DescribeLeaseRequest request;
+    request.set_lease(lease);
+    request.set_keys(true);
+    const kv::v1::DescribeLeaseResponse described = Call(leases_, &LeaseService::Describe, request).value();
+    return {described.keys().begin(), described.keys().end()};
+  }
+  size_t CountRows(SystemKind kind) {
+    size_t rows = 0;
+    for (const ShardId shard : router_.map().shards()) {
+      const ScanShard scan{.request = {.max_entries = 10'000, .max_bytes = 1 << 20, .kind = kind}};
+      rows += Await(router_.Scan(shard, scan, kTimeout)).value().entries.size();
+    }
+    return rows;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Versions, OwnLeaseTest, testing::Values(kOldestServingVersion, kOwnKeyVersion));
+
+TEST_P(OwnLeaseTest, ARetryGetsTheSamePlaceAndNeverANewOne) {
+  const kv::v1::LockEntry first = Acquire(WithNewLease(1)).value().entry();
+  EXPECT_EQ(first.value(), "value");
+  const AcquireLockResponse second = Soon(Begin(locks_, &LockService::Acquire, WithNewLease(2))).value();
+  EXPECT_EQ(second.ahead(), 1);
+  EXPECT_EQ(Acquire(WithNewLease(1)).value().entry().token(), first.token());
+  EXPECT_FALSE(Revoke(first.lease(), "bob"));
+  EXPECT_TRUE(Revoke(first.lease(), "ada"));
+  EXPECT_TRUE(absl::IsNotFound(Acquire(WithNewLease(1)).status()));
+  EXPECT_TRUE(Acquire(WithNewLease(2)).value().acquired());
+}
+
+TEST_P(OwnLeaseTest, FurtherKeysEndWithTheLease) {
+  const kv::v1::LockEntry entry = Acquire(WithNewLease(1)).value().entry();
+  EXPECT_EQ(KeysOf(entry.lease()), std::vector{entry.key()});
+  for (const char* key : {"a", "b", "c", "{job}z"}) ASSERT_TRUE(Set(key, entry.lease()).ok());
+  EXPECT_EQ(KeysOf(entry.lease()), (std::vector<std::string>{"a", "b", "c", entry.key(), "{job}z"}));
+  EXPECT_TRUE(Revoke(entry.lease()));
+  EXPECT_EQ(CountRows(SystemKind::kNone), 0U);
+  simulator_.RunFor(Seconds(2));
+  EXPECT_EQ(CountRows(SystemKind::kLease), 0U);
+}
+
+TEST_P(OwnLeaseTest, ARenewedLockIsKeptAndAnAbandonedOneExpires) {
+  kv::v1::KeepLeaseAliveRequest renewal;
+  renewal.set_lease(Acquire(WithNewLease(1, Seconds(1))).value().entry().lease());
+  for (int i = 0; i < 5; ++i) {
+    simulator_.RunFor(Milliseconds(700));
+    ASSERT_TRUE(Call(leases_, &LeaseService::KeepAlive, renewal).ok());
+    EXPECT_EQ(CountRows(SystemKind::kNone), 1U);
+  }
+  simulator_.RunFor(Seconds(3));
+  EXPECT_EQ(CountRows(SystemKind::kNone) + CountRows(SystemKind::kLease), 0U);
+}
+
+TEST_P(OwnLeaseTest, AKeyThatHasLeftTheLeaseOutlivesIt) {
+  const kv::v1::LockEntry entry = Acquire(WithNewLease(1)).value().entry();
+  ASSERT_TRUE(Set(entry.key(), /*lease=*/0).ok());
+  EXPECT_TRUE(Revoke(entry.lease()));
+  EXPECT_EQ(CountRows(SystemKind::kNone), 1U);
+}
+
+TEST_P(OwnLeaseTest, AFullQueueKeepsNeitherTheEntryNorTheLease) {
+  for (uint64_t sequence = 1; sequence <= kMaxLockQueue; ++sequence) ASSERT_TRUE(Acquire(WithNewLease(sequence)).ok());
+  const size_t lease_rows = CountRows(SystemKind::kLease);
+  EXPECT_TRUE(absl::IsResourceExhausted(Acquire(WithNewLease(kMaxLockQueue + 1)).status()));
+  simulator_.RunFor(Seconds(2));
+  EXPECT_EQ(CountRows(SystemKind::kNone), kMaxLockQueue);
+  EXPECT_EQ(CountRows(SystemKind::kLease), lease_rows);
+  EXPECT_EQ(Acquire(WithNewLease(kMaxLockQueue)).value().ahead(), kMaxLockQueue - 1);
+}
+
+TEST_P(OwnLeaseTest, BadRequestsAreRejected) {
+  EXPECT_TRUE(absl::IsInvalidArgument(Acquire(WithNewLease(1, Milliseconds(999))).status()));
+  AcquireLockRequest both = WithNewLease(2);
+  both.set_lease(Grant());
+  EXPECT_TRUE(absl::IsInvalidArgument(Acquire(both).status()));
 }
 
 TEST_F(LockServiceTest, WaitersHearThatTheNodeStops) {

@@ -61,10 +61,9 @@ void QueueWatch::Remove(Goal goal, uint64_t number) {
   waiters_.erase({goal, number});
 }
 
-bool QueueWatch::HasPlaceFor(uint64_t lease) const {
+bool QueueWatch::IsFullFor(uint64_t lease) const {
   MutexLock lock(mutex_);
-  return synced_at_ != Instant::Never() &&
-         (tokens_.size() < kMaxLockQueue || token_of_key_.contains(LockKey(name_, lease)));
+  return tokens_.size() >= kMaxLockQueue && !token_of_key_.contains(LockKey(name_, lease));
 }
 
 std::optional<size_t> QueueWatch::length() const {

@@ -154,7 +154,9 @@ absl::Status NeedLockQueue(const FilterContext& context, const std::string& name
 
 absl::Status Authorize(const FilterContext& context, kv1::AcquireLockRequest& request) {
   ScopeRequestId(context, request, /*reads=*/true);
-  return NeedLockQueue(context, request.name(), /*writes=*/true);
+  request.set_owner(context.principal.user->name);
+  const absl::Status queue = NeedLockQueue(context, request.name(), /*writes=*/true);
+  return queue.ok() && request.lease_ttl_ms() != 0 ? Need(context, AccessKind::kLease, "") : queue;
 }
 
 absl::Status Authorize(const FilterContext& context, kv1::ReleaseLockRequest& request) {

@@ -180,7 +180,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       transactions_(std::make_unique<TxnService>(cluster_, router_, *clock_, env.random.Split("transactions"))),
       watch_(std::make_unique<WatchService>(cluster_, router_, WatchLimits::For(env.budget))),
       leases_(std::make_unique<LeaseService>(cluster_, router_, env.random.Split("leases"))),
-      locks_(std::make_unique<LockService>(cluster_, kv_, *watch_)),
+      locks_(std::make_unique<LockService>(cluster_, kv_, *leases_, *watch_)),
       etcd_(std::make_unique<etcd::EtcdService>(cluster_, router_, env.disk, env.random.Split("etcd"))),
       backup_(cluster_, router_, kv_.txn_writer()),
       placement_observer_(cluster_, router_, beats_, env.placement.replace_after),

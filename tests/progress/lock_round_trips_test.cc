@@ -126,7 +126,16 @@ class LockRoundTripsTest : public RoundTripFixture {
   bool stopped_ = false;
 };
 
-TEST_F(LockRoundTripsTest, AFreeLockTakesFourteen) {
+TEST_F(LockRoundTripsTest, AFreeLockIsTakenInTwoAndReleasedInTwo) {
+  auto request = For<kv::v1::AcquireLockRequest>(/*lease=*/0);
+  request.set_lease_ttl_ms(3'600'000);
+  kv::v1::AcquireLockResponse taken;
+  EXPECT_EQ(RoundTripsOf([&] { taken = Call(entry().locks(), &LockService::Acquire, request).value(); }), 2);
+  EXPECT_TRUE(taken.acquired());
+  EXPECT_EQ(Revoke(taken.entry().lease()), 2);
+}
+
+TEST_F(LockRoundTripsTest, ALeaseThatIsGrantedFirstAddsTen) {
   uint64_t lease = 0;
   EXPECT_EQ(RoundTripsOf([&] { lease = Grant(1).front(); }), 2);
   EXPECT_EQ(Acquire(lease), 6);
@@ -137,7 +146,7 @@ TEST_F(LockRoundTripsTest, ALeaseFromAnotherNodeIsReadOnce) {
   const uint64_t lease = Grant(1, "n1").front();
   EXPECT_EQ(Acquire(lease), 8);
   EXPECT_EQ(Release(lease), 2);
-  EXPECT_EQ(Acquire(lease), 4);
+  EXPECT_EQ(Acquire(lease), 2);
   EXPECT_EQ(Revoke(lease), 6);
 }
 

@@ -26,22 +26,27 @@ export class Lease {
   }
 
   static async grant(caller: Caller, ttlMs: number, options: CallOptions): Promise<Lease> {
-    const deadline = performance.now() + caller.timeoutOf(options);
     const ttl = uint64("ttlMs", ttlMs);
-    let sentAt = now();
+    const sentAt = now();
     const granted = await caller.write(rpc.grant, (requestId) => ({ ttlMs: ttl, requestId }), options);
+    return Lease.keep(caller, granted.lease, Number(granted.ttlMs), sentAt, options);
+  }
+
+  /** @internal Starts to renew a new lease. The timeout of `options` counts from `askedAt`, as its TTL does. */
+  static async keep(caller: Caller, id: bigint, ttlMs: number, askedAt: Moment, options: CallOptions): Promise<Lease> {
+    let sentAt = askedAt;
     // After a slow reply, nobody knows how much of the TTL is left.
-    while (msSince(sentAt) > Number(granted.ttlMs) / 2) {
-      const timeoutMs = deadline - performance.now();
+    while (msSince(sentAt) > ttlMs / 2) {
+      const timeoutMs = caller.timeoutOf(options) - msSince(askedAt);
       const slow = (code: "ABORTED" | "DEADLINE_EXCEEDED") =>
         new TroupeError(code, `the cluster answered too slowly for a TTL of ${ttlMs} ms; raise it, or retry`);
       if (timeoutMs <= 0) throw slow("DEADLINE_EXCEEDED");
       sentAt = now();
-      await caller.call(rpc.keepAlive, { lease: granted.lease }, { ...options, timeoutMs }).catch((error: unknown) => {
+      await caller.call(rpc.keepAlive, { lease: id }, { ...options, timeoutMs }).catch((error: unknown) => {
         throw hasCode(error, "NOT_FOUND") ? slow("ABORTED") : error;
       });
     }
-    return new Lease(caller, granted.lease, Number(granted.ttlMs), sentAt);
+    return new Lease(caller, id, ttlMs, sentAt);
   }
 
   /** Aborted as soon as the lease can no longer be relied on. */

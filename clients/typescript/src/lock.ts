@@ -2,7 +2,8 @@ import type { Caller, CallOptions } from "./caller.js";
 import { hasCode, invalid, TroupeError } from "./errors.js";
 import { LeaseService, type LockEntry, LockService } from "./gen/troupe/kv/v1/coordination_pb.js";
 import { Kv } from "./kv.js";
-import { Lease } from "./lease.js";
+import type { Lease } from "./lease.js";
+import { joinWithNewLease, LEAVING_MS } from "./lock-join.js";
 import { ownPlace, type Place, sharedPlace } from "./lock-place.js";
 import { LockRequest } from "./lock-request.js";
 import { hedged, Tenure } from "./tenure.js";
@@ -29,13 +30,12 @@ export interface Lock {
   release(options?: CallOptions): Promise<void>;
 }
 
-const { observe } = LockService.method;
+const { acquire, observe } = LockService.method;
 const { describe } = LeaseService.method;
 const DEFAULT_TTL_MS = 10_000;
 // A frozen node is noticed only when a poll is overdue, so this bounds how long it can delay a handover.
 const POLL_MS = 3000;
-// A failed call waits this long for its place to be given up. After that, it happens in the background.
-const LEAVING_MS = 100;
+const LEASE_LOST = "the lock's lease was lost; raise ttlMs or retry";
 const PLACE_IN_USE =
   "the lease has a place in the lock's queue already, from another user of the lease or from an attempt whose answer " +
   "was lost; revoke the lease if nobody else uses it";
@@ -47,13 +47,52 @@ export async function acquireLock(
   wait: boolean,
   options: LockOptions,
 ): Promise<Lock | undefined> {
-  const deadline = performance.now() + caller.timeoutOf(options);
   const name = bytes("name", lockName);
   const value = bytes("value", options.value ?? "");
-  if (options.lease && options.ttlMs !== undefined) invalid("give a lock either a lease or ttlMs");
-  const place = options.lease
-    ? sharedPlace(caller, options.lease, name)
-    : ownPlace(await Lease.grant(caller, options.ttlMs ?? DEFAULT_TTL_MS, options));
+  if (!options.lease) return acquireWithNewLease(caller, name, value, wait, options);
+  if (options.ttlMs !== undefined) invalid("give a lock either a lease or ttlMs");
+  return acquireInPlace(caller, sharedPlace(caller, options.lease, name), name, value, wait, options);
+}
+
+async function acquireWithNewLease(
+  caller: Caller,
+  name: Uint8Array,
+  value: Uint8Array,
+  wait: boolean,
+  options: LockOptions,
+): Promise<Lock | undefined> {
+  const deadline = performance.now() + caller.timeoutOf(options);
+  const { lease, joined } = await joinWithNewLease(caller, { name, value }, options.ttlMs ?? DEFAULT_TTL_MS, options);
+  const place = ownPlace(lease);
+  let { acquired } = joined;
+  let lock: Lock | undefined;
+  try {
+    while (!acquired && wait && !lease.signal.aborted && performance.now() < deadline) {
+      const timeoutMs = Math.max(1, deadline - performance.now());
+      const waitMs = Math.ceil(Math.min(timeoutMs, POLL_MS));
+      const request = { name, lease: lease.id, token: joined.entry?.token, waitMs };
+      ({ acquired } = await caller.call(acquire, request, { ...options, timeoutMs }, { kind: "read", holdMs: waitMs }));
+    }
+    if (lease.signal.aborted) throw new TroupeError("ABORTED", LEASE_LOST);
+    if (acquired && joined.entry) lock = hold(caller, place, joined.entry);
+  } catch (error) {
+    if (!hasCode(error, "DEADLINE_EXCEEDED")) throw error;
+  } finally {
+    if (!lock) await waitFor(place.leave(undefined, {}), LEAVING_MS);
+  }
+  return lock;
+}
+
+/** The lease may have other users, who share its one place in the queue. */
+async function acquireInPlace(
+  caller: Caller,
+  place: Place,
+  name: Uint8Array,
+  value: Uint8Array,
+  wait: boolean,
+  options: LockOptions,
+): Promise<Lock | undefined> {
+  const deadline = performance.now() + caller.timeoutOf(options);
   const { lease } = place;
   const timeLeft = () => Math.max(1, deadline - performance.now());
   let request: LockRequest | undefined;
@@ -92,7 +131,7 @@ export async function acquireLock(
       } else {
         acquired = await poll(waitMs);
       }
-      if (lease.signal.aborted) throw new TroupeError("ABORTED", "the lock's lease was lost; raise ttlMs or retry");
+      if (lease.signal.aborted) throw new TroupeError("ABORTED", LEASE_LOST);
       if (acquired && request?.entry) return (lock = hold(caller, place, request.entry));
       contended = true;
     } while (wait && performance.now() < deadline);

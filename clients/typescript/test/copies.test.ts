@@ -154,9 +154,8 @@ test("a request that may have joined a lock's queue under an ID in use says so, 
   assert.deepEqual([clients("Acquire"), requests("Release")], [[0, 0, 2, 2], []]);
 });
 
-test("a lock's own lease is revoked if its request may have joined under an ID in use", async (t) => {
+test("a lock that may have joined under an ID in use has an unknown outcome", async (t) => {
   const { client, requests } = scripted(t, { Acquire: [LOST, IN_USE] });
   await assert.rejects(client.lock("job"), UNKNOWN);
-  await until(() => requests("Revoke").length > 0);
   assert.equal(requests("Acquire").length, 2);
 });

@@ -15,7 +15,8 @@ function start(t: TestContext) {
   const calls: string[] = [];
   const requests: unknown[] = [];
   const answers: Record<string, () => object | undefined> = {};
-  const message = { lease: "1", ttl_ms: TTL_MS, acquired: true, entry: { key: "aw==", token: "7" }, version: "7" };
+  const entry = { key: "aw==", token: "7", lease: "1" };
+  const message = { lease: "1", ttl_ms: TTL_MS, acquired: true, entry, version: "7" };
   const node = accepting(({ id, method, message: request }, socket) => {
     const name = method?.split("/").at(-1);
     if (name === undefined) return;
@@ -35,12 +36,12 @@ function start(t: TestContext) {
 
 test("a slow grant is renewed before the lock is taken, or fails", async (t) => {
   const { client, skip, pass, calls, answers } = start(t);
-  answers.Grant = () => {
+  answers.Acquire = () => {
     skip(TTL_MS + 500);
     return undefined;
   };
   const lock = await client.lock("job", { ttlMs: TTL_MS, timeoutMs: 60_000 });
-  assert.deepEqual(calls, ["Grant", "KeepAlive", "Acquire"]);
+  assert.deepEqual(calls, ["Acquire", "KeepAlive"]);
   await pass(2 * TTL_MS);
   assert.equal(lock.signal.aborted, false);
   answers.KeepAlive = () => ({ status: { code: 5 } });

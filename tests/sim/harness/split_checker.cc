@@ -96,7 +96,10 @@ const char* FaultOfCleanup(const MemoryState& state, SlotRange slots) {
   const auto lacks_participant = [&](const auto& row) {
     if (row.second.lease() == 0) return false;
     const std::string participant = absl::StrCat("p/", TagWithin(slots), "/", FormatLeaseId(row.second.lease()));
-    return leases == state.system_rows.end() || !leases->second.contains(participant);
+    if (leases == state.system_rows.end()) return true;
+    const auto home = leases->second.find(absl::StrCat("l/{", FormatLeaseId(row.second.lease()), "}"));
+    const bool is_own_key = home != leases->second.end() && home->second.value.find(row.first) != std::string::npos;
+    return !is_own_key && !leases->second.contains(participant);
   };
   return std::ranges::any_of(state.records, lacks_participant) ? "has a key that its lease would not find" : nullptr;
 }

@@ -37,6 +37,7 @@ struct LeaseCoverage {
   int refused_during_revoke = 0;
   int grants = 0;
   int grants_after_waiting = 0;
+  int leases_of_locks = 0;
   int fenced_writes = 0;
   int moves = 0;
   int splits = 0;
@@ -54,6 +55,7 @@ struct LeaseSession {
   std::vector<std::string> keys;
   kv::v1::LockEntry entry;
   bool waited = false;
+  bool is_for_lock = false;  // Acquire has granted the lease
 };
 
 // Clients that hold leases. Each begins a new session when its last one is over.
@@ -76,6 +78,7 @@ class LeaseClients {
 
   // Takes the lock and writes under it, sometimes after a pause that outlasts its lease.
   void Contend() {
+    if (caller_.Below(2) == 0) return AcquireWithNewLease();
     Open([this](LeaseSession& session) { Acquire(session); });
   }
 
@@ -100,12 +103,34 @@ class LeaseClients {
     caller_.Call(&TroupeNode::leases, &LeaseService::Grant, request,
                  [this, use, sent = caller_.Now()](const auto& granted) {
                    if (!granted.ok() || stopped_) return Open(use);
-                   LeaseSession& session = sessions_.emplace_back();
-                   session.lease = granted->lease();
-                   session.ttl = Milliseconds(granted->ttl_ms());
-                   OnRenewed(session, sent);
-                   KeepAlive(session);
-                   use(session);
+                   use(Begin(granted->lease(), Milliseconds(granted->ttl_ms()), sent));
+                 });
+  }
+
+  LeaseSession& Begin(uint64_t lease, Duration ttl, Instant sent) {
+    LeaseSession& session = sessions_.emplace_back();
+    session.lease = lease;
+    session.ttl = ttl;
+    OnRenewed(session, sent);
+    KeepAlive(session);
+    return session;
+  }
+
+  void AcquireWithNewLease() {
+    if (stopped_) return;
+    kv::v1::AcquireLockRequest request;
+    request.set_name("job");
+    request.set_lease_ttl_ms(1000 + caller_.Below(3000));
+    caller_.Call(&TroupeNode::locks, &LockService::Acquire, request,
+                 [this, ttl = Milliseconds(request.lease_ttl_ms()), sent = caller_.Now(),
+                  highest = highest_token_](const auto& response) {
+                   if (!response.ok() || stopped_) return Contend();
+                   ++coverage_.leases_of_locks;
+                   LeaseSession& session = Begin(response->entry().lease(), ttl, sent);
+                   session.entry = response->entry();
+                   session.is_for_lock = true;
+                   if (caller_.Below(2) == 0) Attach(session);
+                   response->acquired() ? Hold(session, highest) : Acquire(session);
                  });
   }
 
@@ -192,6 +217,7 @@ class LeaseClients {
     kv::v1::AcquireLockRequest request;
     request.set_name("job");
     request.set_lease(session.lease);
+    if (session.is_for_lock) request.set_token(session.entry.token());
     request.set_wait_ms(static_cast<uint32_t>(caller_.Below(3) * 1000));
     caller_.Call(&TroupeNode::locks, &LockService::Acquire, request,
                  [this, &session, highest = highest_token_](const auto& response) {
@@ -246,6 +272,14 @@ class LeaseClients {
   void Release(LeaseSession& session) {
     session.renews = false;
     session.gave_up = caller_.Now() + absl::Nanoseconds(1);  // after what it has just seen
+    if (session.is_for_lock) {
+      kv::v1::RevokeLeaseRequest revoke;
+      revoke.set_lease(session.lease);
+      return caller_.Call(&TroupeNode::leases, &LeaseService::Revoke, revoke, [this, &session](const auto& revoked) {
+        if (revoked.ok()) Get(session.entry.key(), [](const absl::Status& status) { EXPECT_FALSE(status.ok()); });
+        Contend();
+      });
+    }
     kv::v1::ReleaseLockRequest request;
     request.set_name("job");
     request.set_lease(session.lease);
@@ -360,6 +394,7 @@ TEST(LeasesTest, LeasesAndLocksKeepTheirPromisesUnderFaultsAndMoves) {
                                                 {"refused during Revoke", seen.refused_during_revoke},
                                                 {"grants", seen.grants},
                                                 {"grants after waiting", seen.grants_after_waiting},
+                                                {"leases granted with a lock", seen.leases_of_locks},
                                                 {"fenced writes", seen.fenced_writes},
                                                 {"decommissions", seen.moves},
                                                 {"splits", seen.splits}};

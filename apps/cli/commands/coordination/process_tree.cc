@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <map>
 #include <optional>
 #include <string>
@@ -60,6 +61,9 @@ bool ProcIsUsable() {
 }
 
 std::set<pid_t> DescendantProcesses(const std::set<pid_t>& spared) {
+  // Reading all of /proc takes milliseconds, and a process without children has no other descendants.
+  siginfo_t ignored;
+  if (waitid(P_ALL, 0, &ignored, WEXITED | WNOHANG | WNOWAIT | __WALL) != 0 && errno == ECHILD) return {};
   std::map<pid_t, std::vector<pid_t>> children = ChildrenByParent();
   std::set<pid_t> found;
   for (std::vector<pid_t> parents = {getpid()}; !parents.empty();) {

@@ -34,7 +34,13 @@ bool IsUnprintable(char32_t code) {
 }
 
 void AppendEscaped(std::string_view bytes, std::string_view also_escaped, std::string& text) {
-  while (!bytes.empty()) {
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '\\' && c != '"'; };
+  while (true) {
+    // Most text is plain ASCII, which is copied a run at a time.
+    const auto plain = static_cast<size_t>(std::ranges::find_if_not(bytes, is_plain) - bytes.begin());
+    text += bytes.substr(0, plain);
+    bytes.remove_prefix(plain);
+    if (bytes.empty()) return;
     const Rune rune = FirstRune(bytes);
     const size_t size = std::max<size_t>(rune.size, 1);
     if (bytes[0] == '\n') {

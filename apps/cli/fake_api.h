@@ -132,6 +132,15 @@ class FakeApi final : public KvApi {
     return scan_end;
   }
 
+  absl::StatusOr<uint64_t> Count(const ScanQuery& query, const std::function<void(uint64_t)>&,
+                                 absl::Duration timeout) override {
+    uint64_t count = 0;
+    const absl::Status status = Scan(
+        query, [&count](const KeyValue&) { return ++count > 0; }, timeout);
+    if (!status.ok()) return status;
+    return count;
+  }
+
   absl::StatusOr<ListPage> List(const ListQuery& query, absl::Duration timeout) override {
     last_timeout = timeout;
     last_query = query;

@@ -71,6 +71,8 @@ class Client final : public KvApi, public CoordinationApi {
 
   absl::StatusOr<ListPage> List(const ListQuery& query, absl::Duration timeout) override;
   absl::Status Scan(const ScanQuery& query, const std::function<bool(KeyValue)>& each, absl::Duration timeout) override;
+  absl::StatusOr<uint64_t> Count(const ScanQuery& query, const std::function<void(uint64_t)>& on_progress,
+                                 absl::Duration timeout) override;
 
   absl::StatusOr<ClusterStatus> GetStatus(absl::Duration timeout) override;
   absl::StatusOr<MemberList> ListMembers(absl::Duration timeout) override;

@@ -357,6 +357,9 @@ class KvApi {
   // Calls `each` with the keys in order, until it returns false. `timeout` is for each message of the node.
   virtual absl::Status Scan(const ScanQuery& query, const std::function<bool(KeyValue)>& each,
                             absl::Duration timeout) = 0;
+  // Counts the keys that Scan would give. `on_progress` may be null, and gets the count so far.
+  virtual absl::StatusOr<uint64_t> Count(const ScanQuery& query, const std::function<void(uint64_t)>& on_progress,
+                                         absl::Duration timeout) = 0;
 
   virtual absl::StatusOr<ClusterStatus> GetStatus(absl::Duration timeout) = 0;
   virtual absl::StatusOr<MemberList> ListMembers(absl::Duration timeout) = 0;

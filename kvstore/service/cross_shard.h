@@ -40,7 +40,7 @@ class CrossShardCalls {
   virtual Future<std::vector<KeyReading>> ReadAtomically(std::vector<ReadKey> reads, Duration timeout) = 0;
   virtual Future<ClusterSnapshot> OpenSnapshot(Duration timeout) = 0;
   // Returns the next snapshot that this node begins to take, so it has every write that was acknowledged before the
-  // call. A cluster takes only one per second, so all calls that wait for it get the same one.
+  // call. A cluster takes only one at a time, so all calls that wait for it get the same one.
   virtual Future<SharedSnapshot> ShareSnapshot(Duration timeout) = 0;
 };
 

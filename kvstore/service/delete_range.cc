@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -24,6 +25,18 @@ using kv::v1::DeleteRangeResponse;
 constexpr size_t kChunkKeyBytes = 512 << 10;
 // Every replica loads the values that it deletes.
 constexpr size_t kChunkValueBytes = 8 << 20;
+// A call divides the shards into so many runs of neighbours, and deletes one chunk from each of them at once.
+constexpr int kLanes = 4;
+
+// What became of one lane's chunk.
+struct ChunkResult {
+  uint64_t deleted = 0;
+  absl::Status failure = {};  // if only some shards refuse, the chunk is repeated
+  // The lane's shards from `first` up to `next` are finished, and `next` goes on after `last_key`.
+  int first = 0;
+  int next = 0;
+  std::string last_key = {};
+};
 
 DeleteRangeResponse ResponseWith(const DeleteRangeToken& token, uint64_t deleted) {
   DeleteRangeResponse response;
@@ -63,16 +76,24 @@ Future<DeleteRangeResponse> BeginRange(Router& router, const kv::v1::DeleteRange
   return std::move(response);
 }
 
-PageRequest NextChunkOf(const DeleteRangeToken& token, const ShardMap& map) {
+// The positions of the unfinished shards, in their lanes.
+std::map<int, std::vector<int>> LanesOf(const DeleteRangeToken& token) {
+  std::map<int, std::vector<int>> lanes;
+  for (int position = 0; position < token.revisions_size(); ++position) {
+    if (token.revisions(position) != 0) lanes[position * kLanes / token.revisions_size()].push_back(position);
+  }
+  return lanes;
+}
+
+PageRequest NextChunkOf(const DeleteRangeToken& token, const std::vector<int>& lane, const ShardMap& map) {
+  const auto begun = token.last_keys().find(lane.front());
   PageRequest request{.prefix = token.prefix(),
-                      .after = token.last_keys().empty() ? std::nullopt : std::optional(token.last_keys().at(0)),
+                      .after = begun == token.last_keys().end() ? std::nullopt : std::optional(begun->second),
                       .max_entries = kMaxBatchKeys,
                       .max_bytes = kChunkValueBytes,
                       .max_chunk_value_bytes = 0,
                       .reads_large_values = false};
-  for (int position = 0; position < map.size(); ++position) {
-    if (token.revisions(position) != 0) request.shards.push_back(map.ShardAt(position));
-  }
+  for (const int position : lane) request.shards.push_back(map.ShardAt(position));
   request.filter = [revisions = token.revisions(), map](ShardId shard, KeyRecord& row) {
     // A page has one limit of bytes. With this weight, it also keeps the keys within theirs.
     row.left_out_bytes = std::max(row.left_out_bytes, row.key.size() * (kChunkValueBytes / kChunkKeyBytes));
@@ -81,51 +102,75 @@ PageRequest NextChunkOf(const DeleteRangeToken& token, const ShardMap& map) {
   return request;
 }
 
-DeleteRangeToken TokenAfter(const Page& chunk, DeleteRangeToken token, const ShardMap& map) {
-  const int shards_done = chunk.next_after.has_value() ? map.PositionOf(chunk.next_shard) : map.size();
-  for (int position = 0; position < shards_done; ++position) token.set_revisions(position, 0);
-  token.clear_last_keys();
-  if (!chunk.next_after.value_or("").empty()) (*token.mutable_last_keys())[0] = *chunk.next_after;
-  return token;
+// The other errors say that nothing was done.
+bool MayHaveDeleted(const absl::Status& error) { return absl::IsUnknown(error) || absl::IsDeadlineExceeded(error); }
+
+void CountDeletes(const absl::StatusOr<Router::Ends>& outcomes, ChunkResult& result) {
+  result.failure = outcomes.status();
+  if (!outcomes.ok()) return;
+  for (const absl::StatusOr<WriteOutcome>& outcome : *outcomes) {
+    if (outcome.ok() && outcome->condition_held) ++result.deleted;
+    if (result.failure.ok() || MayHaveDeleted(outcome.status())) result.failure = outcome.status();
+  }
 }
 
-// If only some shards refuse, the caller gets the count of the others, and repeats the chunk.
-absl::StatusOr<DeleteRangeResponse> ResponseToDeletes(const Router::Ends& outcomes, const DeleteRangeToken& current,
-                                                      const DeleteRangeToken& next) {
+Future<ChunkResult> DeleteChunk(Router& router, const DeleteRangeToken& token, const std::vector<int>& lane,
+                                const ShardMap& map, Instant deadline) {
+  auto [finished, reply] = MakeFuture<ChunkResult>();
+  auto remove = [&router, dry_run = token.dry_run(), first = lane.front(), end = lane.back() + 1, map, deadline,
+                 reply = std::move(reply)](absl::StatusOr<Page> chunk) mutable {
+    if (!chunk.ok()) return reply(ChunkResult{.failure = chunk.status()});
+    ChunkResult result{.deleted = dry_run ? chunk->entries.size() : 0,
+                       .first = first,
+                       .next = chunk->next_after.has_value() ? map.PositionOf(chunk->next_shard) : end,
+                       .last_key = chunk->next_after.value_or("")};
+    if (dry_run || chunk->entries.empty()) return reply(std::move(result));
+    WriteKeys deletes;
+    deletes.writes.reserve(chunk->entries.size());
+    for (PageEntry& entry : chunk->entries) {
+      deletes.writes.push_back({.key = std::move(entry.key), .condition = Condition::IfVersion(entry.record.version)});
+    }
+    router.WriteEach(std::move(deletes), deadline - router.executor().Now())
+        .Then([result = std::move(result), reply = std::move(reply)](const absl::StatusOr<Router::Ends>& ends) mutable {
+          CountDeletes(ends, result);
+          reply(std::move(result));
+        });
+  };
+  router.List(NextChunkOf(token, lane, map), deadline - router.executor().Now()).Then(std::move(remove));
+  return std::move(finished);
+}
+
+void Advance(const ChunkResult& chunk, DeleteRangeToken& token) {
+  for (int position = chunk.first; position < chunk.next; ++position) {
+    token.set_revisions(position, 0);
+    token.mutable_last_keys()->erase(position);
+  }
+  if (!chunk.last_key.empty()) (*token.mutable_last_keys())[chunk.next] = chunk.last_key;
+}
+
+// If only some shards refuse, the caller gets the count of the others, and the error once that is all there is to say.
+absl::StatusOr<DeleteRangeResponse> ResponseTo(const std::vector<absl::StatusOr<ChunkResult>>& chunks,
+                                               DeleteRangeToken token) {
   uint64_t deleted = 0;
   absl::Status failure;
-  for (const absl::StatusOr<WriteOutcome>& outcome : outcomes) {
-    if (outcome.ok() && outcome->condition_held) ++deleted;
-    // The other errors say that nothing was done.
-    if (absl::IsUnknown(outcome.status()) || absl::IsDeadlineExceeded(outcome.status())) return outcome.status();
-    failure.Update(outcome.status());
+  for (const absl::StatusOr<ChunkResult>& chunk : chunks) {
+    if (!chunk.ok()) return chunk.status();
+    if (MayHaveDeleted(chunk->failure)) return chunk->failure;
+    deleted += chunk->deleted;
+    failure.Update(chunk->failure);
+    if (chunk->failure.ok()) Advance(*chunk, token);
   }
   if (!failure.ok() && deleted == 0) return failure;
-  return ResponseWith(failure.ok() ? next : current, deleted);
+  return ResponseWith(token, deleted);
 }
 
-void DeleteChunk(Router& router, DeleteRangeToken token, const ShardMap& map, Instant deadline,
-                 Done<DeleteRangeResponse> done) {
-  PageRequest request = NextChunkOf(token, map);
-  if (request.shards.empty()) return done(ResponseWith(token, 0));
-  router.List(std::move(request), deadline - router.executor().Now())
-      .Then([&router, token = std::move(token), map, deadline,
-             done = std::move(done)](absl::StatusOr<Page> chunk) mutable {
-        if (!chunk.ok()) return done(chunk.status());
-        DeleteRangeToken next = TokenAfter(*chunk, token, map);
-        if (token.dry_run() || chunk->entries.empty()) return done(ResponseWith(next, chunk->entries.size()));
-        WriteKeys deletes;
-        for (PageEntry& entry : chunk->entries) {
-          deletes.writes.push_back(
-              {.key = std::move(entry.key), .condition = Condition::IfVersion(entry.record.version)});
-        }
-        router.WriteEach(std::move(deletes), deadline - router.executor().Now())
-            .Then([token = std::move(token), next = std::move(next),
-                   done = std::move(done)](const absl::StatusOr<Router::Ends>& outcomes) mutable {
-              if (!outcomes.ok()) return done(outcomes.status());
-              done(ResponseToDeletes(*outcomes, token, next));
-            });
-      });
+void DeleteChunks(Router& router, DeleteRangeToken token, const ShardMap& map, Instant deadline,
+                  Done<DeleteRangeResponse> done) {
+  std::vector<Future<ChunkResult>> chunks;
+  for (const auto& [number, lane] : LanesOf(token)) chunks.push_back(DeleteChunk(router, token, lane, map, deadline));
+  AllOf(std::move(chunks)).Then([token = std::move(token), done = std::move(done)](const auto& results) mutable {
+    done(ResponseTo(*results, std::move(token)));
+  });
 }
 
 }  // namespace
@@ -156,7 +201,7 @@ void ContinueDeleteRange(Router& router, const kv::v1::DeleteRangeRequest& reque
       .Then([&router, token = std::move(token), shards, deadline,
              done = std::move(done)](const absl::StatusOr<ShardMap>& map) mutable {
         if (!map.ok()) return done(map.status());
-        DeleteChunk(router, std::move(token), map->WithSize(shards), deadline, std::move(done));
+        DeleteChunks(router, std::move(token), map->WithSize(shards), deadline, std::move(done));
       });
 }
 

@@ -1,7 +1,7 @@
 // One call of KvService.DeleteRange. The token holds all progress, so any node can continue.
 //
-// The first call records each shard's revision. Every later one lists a page of the keys that are no newer, and deletes
-// them in all their shards at once, each on the condition that it has not changed. A repeated call therefore deletes
+// The first call records each shard's revision. Every later one lists up to four pages of the keys that are no newer,
+// in different shards, and deletes each key on the condition that it has not changed. A repeated call therefore deletes
 // nothing new.
 #ifndef TROUPE_KVSTORE_SERVICE_DELETE_RANGE_H_
 #define TROUPE_KVSTORE_SERVICE_DELETE_RANGE_H_

@@ -24,8 +24,12 @@ constexpr size_t kChunkBytes = 64 << 10;
 constexpr size_t kRoundBytes = 64 * kChunkBytes;
 // In shard order, nothing that the first shard gives is read in vain.
 constexpr size_t kFirstShardChunkBytes = 512 << 10;
+// Counting so many keys takes a shard some tens of milliseconds.
+constexpr size_t kCountedPerChunk = 250'000;
 // For a shard that has kMaxScans others.
 constexpr Duration kBusyShardPause = absl::Milliseconds(20);
+
+bool RejectRow(ShardId, const KeyRecord&) { return false; }
 
 absl::Status LeftForNextPage() { return absl::CancelledError("the shard is left for the next page"); }
 
@@ -191,7 +195,8 @@ ScanShard KeyListing::QuestionTo(ShardId shard, const std::vector<ShardId>& roun
                       .keys_only = request_.keys_only,
                       .max_value_bytes = request_.max_chunk_value_bytes,
                       .kind = request_.kind,
-                      .range = request_.range},
+                      .range = request_.range,
+                      .count_first = request_.count_only ? kCountedPerChunk : 0},
           .hold_view = request_.holds_views,
           .view = view == views_.end() ? 0 : view->second,
           .freshness = request_.consistency.Of(shard),
@@ -214,6 +219,9 @@ void KeyListing::Advance() {
   if (wanted.empty() && merger_->more()) {
     page_.next_shard = merger_->page().back().listed_shard;
     page_.next_after = merger_->page().back().key;
+  } else if (!wanted.empty() && page_.count > 0) {
+    page_.next_after = "";
+    wanted.clear();
   } else if (!wanted.empty() && in_shard_order()) {
     // A filter may reject more rows than one call can read. A token keeps only the progress of the first shard, so the
     // second quarter of the time is for that alone.
@@ -266,7 +274,8 @@ void KeyListing::Take(ShardId shard, absl::StatusOr<ScanResult> chunk) {
   ReleasableMutexLock lock(mutex_);
   if (chunk.ok()) {
     views_[shard] = chunk->view;
-    merger_->Add(shard, *std::move(chunk), request_.filter);
+    if (request_.count_only) page_.count += chunk->counted + chunk->entries.size();
+    merger_->Add(shard, *std::move(chunk), request_.count_only ? RejectRow : request_.filter);
   } else if (MayRetry(chunk.status())) {
     shard_was_busy_ = true;
   } else if (chunk.status() != LeftForNextPage()) {

@@ -63,6 +63,8 @@ struct PageRequest {
   // With 64 shards, about one page of 20 keys in 50 needs more than this from some shard. Raise it if the filter
   // rejects most rows.
   size_t min_chunk_entries = 4;
+  // For a listing that holds views: each page has no entries, but the count of one round over all unfinished shards.
+  bool count_only = false;
 };
 struct Page {
   std::vector<PageEntry> entries;
@@ -71,6 +73,7 @@ struct Page {
   // In shard order, the next page begins in this one of the request's shards, and at its start if `next_after` is the
   // empty string.
   ShardId next_shard = 0;
+  uint64_t count = 0;  // with PageRequest::count_only
 };
 
 // For PageRequest::shards: this shard, which must be valid, and those with the later slots.

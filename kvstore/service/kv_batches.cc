@@ -206,6 +206,7 @@ class Scanning : public std::enable_shared_from_this<Scanning> {
     }
     kv::v1::ScanResponse response = header_;
     for (PageEntry& entry : page->entries) Fill(std::move(entry), *response.add_entries());
+    response.set_count(page->count);
     const bool more = page->next_after.has_value();
     table_.Pause(id_);
     caller_.take(response, [self = shared_from_this(), more] { self->Next(more); });
@@ -297,8 +298,9 @@ void KvService::Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanC
   PageRequest page{.prefix = request.prefix(),
                    .after = request.after().empty() ? std::nullopt : std::optional(request.after()),
                    .max_entries = kMaxPageEntries,
-                   .keys_only = request.keys_only(),
-                   .range = *range};
+                   .keys_only = request.keys_only() || request.count_only(),
+                   .range = *range,
+                   .count_only = request.count_only()};
   kv::v1::ScanResponse header;
   if (request.has_range()) *header.mutable_range() = request.range();
   header.set_snapshot(request.snapshot());

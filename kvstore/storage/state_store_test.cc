@@ -165,6 +165,15 @@ TEST_P(StateStoreTest, AScanIsCutByEntriesAndBytes) {
   EXPECT_EQ(Scan(kOne, {.max_entries = 9, .max_bytes = 3, .keys_only = true}), "a= b= c= ");
 }
 
+TEST_P(StateStoreTest, AScanCanCountItsFirstKeys) {
+  Apply(kOne, {Put("a", "1", 1), Put("b", "2", 2), Put("c", "3", 3), Put("d", "4", 4)}, At(1));
+  EXPECT_EQ(Scan(kOne, {.max_entries = 1, .max_bytes = 99, .count_first = 2}), "c=3 ...");
+  const ScanRequest request{.after = "a", .max_entries = 1, .max_bytes = 99, .count_first = 9};
+  const ScanResult all = store_->OpenView(kOne).value()->Scan({0, kSlots - 1}, request).value();
+  EXPECT_EQ(all.counted, 3U);
+  EXPECT_TRUE(all.entries.empty() && !all.more);
+}
+
 // A read that may not wait for the disk finds what was just written, and otherwise says that it would have to wait.
 TEST_P(StateStoreTest, AReadFromMemoryNeverWaits) {
   Apply(kOne, {Put("a", "1", 1)}, At(1));

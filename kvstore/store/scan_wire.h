@@ -35,6 +35,7 @@ struct WireFormat<ScanShard> {
     out.set_lease(scan.lease);
     out.set_after_proposals(scan.after_proposals);
     out.set_bulk(scan.bulk);
+    out.set_count_first(scan.request.count_first);
     for (std::string& prefix : scan.skip.key_prefixes) out.add_skip_key_prefixes(std::move(prefix));
     out.mutable_required_field()->Add(scan.skip.required_field.begin(), scan.skip.required_field.end());
     out.set_from_key(std::move(scan.request.range.from));
@@ -51,7 +52,8 @@ struct WireFormat<ScanShard> {
                                .keys_only = proto.keys_only(),
                                .max_value_bytes = proto.max_value_bytes(),
                                .kind = static_cast<SystemKind>(proto.kind()),
-                               .range = {proto.from_key(), proto.to_key(), proto.reverse()}},
+                               .range = {proto.from_key(), proto.to_key(), proto.reverse()},
+                               .count_first = proto.count_first()},
                    proto.hold_view(),
                    proto.view(),
                    shard_wire::FromProto(proto.freshness()),
@@ -81,6 +83,7 @@ struct WireFormat<ScanResult> {
     out.set_has_system_rows(result.has_system_rows);
     out.set_change_offset(result.changes.offset);
     out.set_change_stamp(result.changes.stamp);
+    out.set_counted(result.counted);
     return out;
   }
   static absl::StatusOr<ScanResult> FromProto(Proto proto) {
@@ -90,7 +93,8 @@ struct WireFormat<ScanResult> {
                       .view = proto.view(),
                       .clock = proto.clock(),
                       .has_system_rows = proto.has_system_rows(),
-                      .changes = {proto.change_offset(), proto.change_stamp()}};
+                      .changes = {proto.change_offset(), proto.change_stamp()},
+                      .counted = proto.counted()};
     for (internal::v1::ShardScanEntry& entry : *proto.mutable_entries())
       result.entries.push_back(shard_wire::FromProto(entry));
     return result;

@@ -20,6 +20,8 @@ constexpr int kDrainRoundTrips = 20;
 constexpr int kHoldRoundTrips = 2;
 constexpr int kMaxLapseScale = 8;
 constexpr uint64_t kMinPauseMs = 50;
+// Being told to wait costs one shard a message, whereas other failures may have drained all shards.
+constexpr uint64_t kMinPauseForTurnMs = 5;
 constexpr Duration kUseCheckPeriod = absl::Seconds(1);
 
 void NoteFailedTry(const absl::Status& status, absl::Status& failure) {
@@ -29,7 +31,7 @@ void NoteFailedTry(const absl::Status& status, absl::Status& failure) {
 
 absl::Status NoSnapshotError(const absl::Status& failure) {
   return absl::UnavailableError(absl::StrCat("no read snapshot could be taken in time (", failure.message(),
-                                             "); it needs all shards, and a cluster takes one per second; try again"));
+                                             "); it needs all shards, and a cluster takes one at a time; try again"));
 }
 
 }  // namespace
@@ -40,7 +42,7 @@ Task<ClusterSnapshot> SnapshotTaker::Take(Instant deadline) {
     absl::StatusOr<ClusterSnapshot> snapshot = co_await TryAndAdapt();
     if (snapshot.ok()) co_return std::move(snapshot);
     NoteFailedTry(snapshot.status(), failure);
-    const Instant retry = NextTry();
+    const Instant retry = NextTry(snapshot.status());
     if (retry >= deadline) co_return NoSnapshotError(failure);
     co_await SleepUntil(router_.executor(), retry);
   }
@@ -68,7 +70,7 @@ Task<absl::Status> SnapshotTaker::Share(Instant deadline, Reply<SharedSnapshot> 
       }
       continue;
     }
-    const Instant retry = NextTry();
+    const Instant retry = NextTry(snapshot.status());
     for (Waiter& waiter : *waiters) {
       NoteFailedTry(snapshot.status(), waiter.failure);
       if (retry >= waiter.deadline) waiter.reply(NoSnapshotError(waiter.failure));
@@ -90,8 +92,9 @@ Task<ClusterSnapshot> SnapshotTaker::TryAndAdapt() {
   co_return std::move(snapshot);
 }
 
-Instant SnapshotTaker::NextTry() {
-  return router_.executor().Now() + absl::Milliseconds(kMinPauseMs + random_.Below(kMinPauseMs));
+Instant SnapshotTaker::NextTry(const absl::Status& failure) {
+  const uint64_t pause_ms = absl::IsResourceExhausted(failure) ? kMinPauseForTurnMs : kMinPauseMs;
+  return router_.executor().Now() + absl::Milliseconds(pause_ms + random_.Below(pause_ms));
 }
 
 // A deleter cannot do this, because a scan's transport may release the last reference after the router has gone.

@@ -43,7 +43,7 @@ class SnapshotTaker {
 
   // Tries once, and adapts the lapses to the outcome.
   Task<ClusterSnapshot> TryAndAdapt();
-  Instant NextTry();
+  Instant NextTry(const absl::Status& failure);
   void DropWhenUnused(const std::weak_ptr<const ClusterSnapshot>& users, const ClusterSnapshot& snapshot);
   // Both lapses are multiplied by `scale`. kResourceExhausted means that it is not this barrier's turn.
   Task<ClusterSnapshot> TryOnce(int scale);

@@ -179,7 +179,7 @@ class ProgressTrial {
   void CheckOperation(const absl::Status& status, const std::vector<absl::Status>& errors, Duration took,
                       bool is_rival) {
     const char* const who = is_rival ? "the rival" : "a caller";
-    // An atomic read may queue for each of its first two passes, and a cluster takes one snapshot per second.
+    // An atomic read may queue for each of its first two passes, and a snapshot may wait a second for its turn.
     const Duration fair = is_rival ? 2 * FairTime() + Milliseconds(1100) : FairTime() + Milliseconds(100);
     const bool overloaded = workload_.takes_turns && fair > env_.Timeout() * 2 / 3;
     if (!status.ok()) Fail(absl::StrCat(who, " failed: ", status.ToString()));

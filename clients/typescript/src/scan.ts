@@ -9,7 +9,7 @@ import { RpcError } from "./transport.js";
 type ScanLink = Link<typeof ScanRequestSchema, typeof ScanResponseSchema>;
 
 const MAX_MESSAGE_TIMEOUT_MS = 30_000;
-// A cluster takes one snapshot per second, and further ones wait.
+// A cluster takes one snapshot at a time, and further ones wait.
 const SNAPSHOT_WAIT_MS = 3000;
 
 /** Yields the entries of each response. Resumes after the last key when a stream breaks. */

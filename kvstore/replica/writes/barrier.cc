@@ -7,6 +7,16 @@
 #include "kvstore/keyspace/split_error.h"
 
 namespace troupe::replica {
+namespace {
+
+// From the beginning of a barrier to that of the next. Barriers take a twentieth of the time, unless they are so slow
+// that there would be less than one in a second. Even then they leave transactions half of the time. The minimum limits
+// the number of views, each of which is held for a second or more.
+Duration IntervalAfter(Duration barrier) {
+  return std::max(2 * barrier, std::clamp(20 * barrier, absl::Milliseconds(25), absl::Seconds(1)));
+}
+
+}  // namespace
 
 absl::Status ShardBarrier::LapsedError() const {
   if (state_.sealed()) return SplitError(shard_);
@@ -16,7 +26,7 @@ absl::Status ShardBarrier::LapsedError() const {
 absl::Status ShardBarrier::Drain(uint64_t token, raft::Term term, Instant now, Instant lapses) {
   if (token == token_) return active() ? absl::OkStatus() : LapsedError();
   if (active() || now < next_admitted_) return absl::ResourceExhaustedError("another read snapshot is being taken");
-  if (limits_rate_) next_admitted_ = now + kInterval;
+  if (limits_rate_) next_admitted_ = now + IntervalAfter(absl::ZeroDuration());
   stage_ = Stage::kDraining;
   token_ = token;
   term_ = term;
@@ -56,7 +66,7 @@ void ShardBarrier::Cancel(uint64_t token) {
 
 void ShardBarrier::Update(raft::Term term, Instant now) {
   if (!active()) return;
-  if (limits_rate_) next_admitted_ = std::max(next_admitted_, now + (std::min(now, lapses_) - began_));
+  if (limits_rate_) next_admitted_ = began_ + IntervalAfter(std::min(now, lapses_) - began_);
   if (term != term_ || now >= lapses_) return End();
   const bool unlocked = queue_.has_no_claims() && state_.locks().intents() == 0;
   if (!drained_.asked() || !unlocked) return;

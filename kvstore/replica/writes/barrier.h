@@ -23,8 +23,6 @@ class ShardBarrier {
  public:
   // The coordinator chooses when a step lapses, up to this.
   static constexpr Duration kMaxLapse = absl::Seconds(4);
-  // The shard of slot 0 is drained first, so it limits the cluster's rate, and leaves transactions half of the time.
-  static constexpr Duration kInterval = absl::Seconds(1);
 
   ShardBarrier(ShardId shard, SlotRange slots, ShardStateMachine& state, ParkedWrites& queue)
       : shard_(shard), limits_rate_(slots.first == 0), state_(state), queue_(queue) {}
@@ -48,7 +46,7 @@ class ShardBarrier {
   void End();
 
   const ShardId shard_;
-  const bool limits_rate_;
+  const bool limits_rate_;  // for the cluster, since the shard of slot 0 is drained first
   ShardStateMachine& state_;
   ParkedWrites& queue_;
   Stage stage_ = Stage::kOff;

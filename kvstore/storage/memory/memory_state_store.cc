@@ -50,6 +50,10 @@ class MemoryStateView final : public StateView {
       const auto& [key, record] = request.range.reverse ? *--last : *first++;
       if (const uint16_t slot = SlotOf(key); slot < slots.first || slot > slots.last) continue;
       if (record.HasEnded(applied_.clock)) continue;
+      if (result.counted < request.count_first) {
+        ++result.counted;
+        continue;
+      }
       const size_t left_out =
           !request.keys_only && record.value.size() > request.max_value_bytes ? record.value.size() : 0;
       const std::string value = request.keys_only || left_out > 0 ? std::string() : record.value;

@@ -18,6 +18,8 @@ using namespace state_rows;
 // With fewer skipped tombstones, iterating is about as cheap as looking the keys up.
 constexpr uint64_t kMinSparseTombstones = 16;
 constexpr uint64_t kMinSparseTombstonesPerRow = 4;
+// Values are stored beside their keys, so counting large ones reads much from the disk.
+constexpr size_t kMaxCountedBytes = 32 << 20;
 
 // The records that a scan merges are those under these prefixes: the ordered rows and each bucket that is not
 // converted, or one kind of system rows.
@@ -120,6 +122,11 @@ class RocksDbStateView::PageBuilder {
     const size_t left_out = !request_.keys_only && row.size() > request_.max_value_bytes ? row.size() : 0;
     absl::StatusOr<Record> record = DecodeRecord(row, !request_.keys_only && left_out == 0);
     if (!record.ok() || record->HasEnded(result_.clock)) return record.status();
+    if (result_.counted < request_.count_first && counted_bytes_ < kMaxCountedBytes) {
+      ++result_.counted;
+      counted_bytes_ += key.size() + row.size();
+      return absl::OkStatus();
+    }
     bytes_ += key.size() + record->value.size();
     std::vector<KeyRecord>& entries = result_.entries;
     result_.more = entries.size() >= request_.max_entries || (!entries.empty() && bytes_ > request_.max_bytes);
@@ -135,6 +142,7 @@ class RocksDbStateView::PageBuilder {
   ScanResult result_;
   size_t rows_ = 0;
   size_t bytes_ = 0;
+  size_t counted_bytes_ = 0;
 };
 
 absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanRequest& request) {

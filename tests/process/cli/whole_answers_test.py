@@ -3,6 +3,7 @@
 import concurrent.futures
 import json
 import subprocess
+import time
 
 import claims
 import node
@@ -63,18 +64,29 @@ class OneMomentTest(WholeAnswersTest):
         with concurrent.futures.ThreadPoolExecutor(48) as threads:
             list(threads.map(write_and_read, range(48)))
 
+    def test_a_count_that_takes_a_shard_several_steps_has_each_key_once(self) -> None:
+        # A shard counts 32 MiB in a step, and then lists up to 1,000 keys.
+        self.fill([f"a/{{large}}{i}" for i in range(70)], "v" * 1_000_000)
+        self.fill([f"a/{{large}}3/{i}" for i in range(2500)] + [f"a/{i}" for i in range(100)] + ["b"], "v")
+        for flags in ([], ["--no-snapshot"]):
+            self.assertEqual(self.cli("count", "a/", *flags), "2670\n")
+
     def test_a_scan_keeps_its_snapshot_when_the_others_end(self) -> None:
         self.fill([f"a/{i}" for i in range(8000)], "v" * 2000)
-        self.cli("count")  # The next snapshot is a second away, so the scans below wait for it together.
         request = kv_pb2.ScanRequest(snapshot=True, message_timeout_ms=30_000)
-        slow, cancelled, quick = (self.n1.kv.Scan(request, timeout=2 * node.DEADLINE) for _ in range(3))
+        # The others arrive while the first scan takes its snapshot, so they share the next one.
+        self.n1.pause()
+        alone, slow, cancelled, quick = (self.n1.kv.Scan(request, timeout=2 * node.DEADLINE) for _ in range(4))
+        self.n1.resume()
+        alone.cancel()
         first = len(next(slow).entries)
         next(cancelled)
         cancelled.cancel()
         self.assertEqual(sum(len(each.entries) for each in quick), 8000)
         self.cli("set", "z", "later")
-        # These take over three seconds, in which the node notices that the other scans have ended.
-        for _ in range(5):
+        # Within three seconds, the node notices that the other scans have ended.
+        until = time.monotonic() + 3.5
+        while time.monotonic() < until:
             self.assertEqual(self.cli("count", "z"), "1\n")
         self.assertEqual(first + sum(len(each.entries) for each in slow), 8000)
 

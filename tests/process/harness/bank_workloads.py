@@ -79,7 +79,7 @@ class TxnAuditor(Auditor):
 
 
 class SnapshotAuditor(Auditor):
-    # A cluster takes one snapshot per second.
+    # A cluster takes one snapshot at a time.
     PAUSE = 1.0
 
     def read(self):

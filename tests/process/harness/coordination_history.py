@@ -150,7 +150,7 @@ class Recorder:
 class Registers(Workload):
     """Gives up on some requests that time out, so that the history has unknown outcomes."""
 
-    # Snapshots are rare, because a cluster takes only one per second.
+    # Snapshots are rare, because a cluster takes only one at a time.
     WEIGHTS = {"get": 15, "set": 10, "delete": 5, "increment": 5, "cas": 5, "txn": 30, "batch": 8, "atomic get": 12,
                "read-only txn": 10, "snapshot": 0.3}
 

@@ -148,7 +148,7 @@ Command DefineDel() {
           .details =
               "With KEY arguments, the exit code is 1 if any of them did not exist. The others are still\n"
               "deleted.\n\n"
-              "With --prefix or --all, keys are deleted in steps of up to 1,000. The deletion is not atomic,\n"
+              "With --prefix or --all, keys are deleted in steps of up to 4,000. The deletion is not atomic,\n"
               "and spares keys that are written after it has started. If it is interrupted, run it again. It\n"
               "fails after --timeout (default 30s) without progress, and exits with 0 even if no key matched.",
           .examples = "del user:1\ndel user:1 user:2\ndel --prefix session: --dry-run",

@@ -135,7 +135,7 @@ absl::Status CheckSnapshotFlags(Invocation& invocation) {
 }
 
 bool WantsSnapshot(const Invocation& invocation) {
-  // A display that refreshes itself would use up the one snapshot that a cluster takes per second.
+  // A display that refreshes itself would make the scans and backups of others wait for their snapshots.
   return !invocation.Has("--no-snapshot") && !invocation.Has("--watch");
 }
 
@@ -157,11 +157,16 @@ ExitCode ScanKeys(CommandCall call, KvApi::ScanQuery query, const std::function<
     if (!query.snapshot) return call.print.Failed(status, Effect::kReads);
     if (!absl::IsAborted(status) || keys > 0 || attempt == kMaxSnapshots) break;
   }
+  if (keys == 0) return ScanFailed(call, status);
   const ExitCode code = call.print.Failed(status, Effect::kReads);
-  if (keys > 0) {
-    call.print.Note(absl::StrCat("the result is incomplete after ", Counted(keys, "key", "keys"),
-                                 ", and a snapshot cannot resume; discard the output"));
-  } else if (code == ExitCode::kUnavailable && absl::StrContains(status.message(), "read snapshot")) {
+  call.print.Note(absl::StrCat("the result is incomplete after ", Counted(keys, "key", "keys"),
+                               ", and a snapshot cannot resume; discard the output"));
+  return code;
+}
+
+ExitCode ScanFailed(CommandCall call, const absl::Status& status) {
+  const ExitCode code = call.print.Failed(status, Effect::kReads);
+  if (code == ExitCode::kUnavailable && absl::StrContains(status.message(), "read snapshot")) {
     // Other causes, such as an unfinished restore, stop a scan without a snapshot too.
     call.print.Note("note: --no-snapshot needs no snapshot, and reads the shards at different times");
   }

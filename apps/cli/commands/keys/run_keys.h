@@ -24,6 +24,8 @@ absl::Status CheckSnapshotFlags(Invocation& invocation);
 bool WantsSnapshot(const Invocation& invocation);
 // Calls `each` for every key of the query, from one snapshot if WantsSnapshot. Reports a failure or an interruption.
 ExitCode ScanKeys(CommandCall call, KvApi::ScanQuery query, const std::function<void(const KvApi::KeyValue&)>& each);
+// Reports a scan that has failed before it gave a key.
+ExitCode ScanFailed(CommandCall call, const absl::Status& status);
 
 }  // namespace troupe
 

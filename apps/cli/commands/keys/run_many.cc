@@ -1,4 +1,5 @@
 // Commands about many keys at once.
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -23,13 +24,16 @@ KvApi::ScanQuery QueryOf(CommandCall call, bool keys_only) {
 
 static ExitCode RunCount(CommandCall call) {
   ProgressLine progress(call.print.console(), "counted");
-  const ExitCode code =
-      ScanKeys(call, QueryOf(call, /*keys_only=*/true), [&](const KvApi::KeyValue&) { progress.Add(1); });
-  if (code != ExitCode::kDone) return code;
+  KvApi::ScanQuery query = QueryOf(call, /*keys_only=*/true);
+  query.snapshot = WantsSnapshot(call.invocation);
+  const auto show = [&progress](uint64_t so_far) { progress.Add(so_far - std::min(so_far, progress.keys())); };
+  const absl::StatusOr<uint64_t> count = call.api.Count(query, show, call.invocation.settings.timeout);
+  if (call.print.interrupted()) return call.print.Interrupted();
+  if (!count.ok()) return ScanFailed(call, count.status());
   if (call.print.format() == Format::kJson) {
-    call.print.Line(JsonObject().Number("keys", progress.keys()).ToString());
+    call.print.Line(JsonObject().Number("keys", *count).ToString());
   } else {
-    call.print.Line(call.print.format() == Format::kTable ? Grouped(progress.keys()) : absl::StrCat(progress.keys()));
+    call.print.Line(call.print.format() == Format::kTable ? Grouped(*count) : absl::StrCat(*count));
   }
   return ExitCode::kDone;
 }

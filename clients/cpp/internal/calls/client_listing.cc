@@ -24,6 +24,18 @@ void SetKeyRange(const KvApi::KeyRange& range, Request& request) {
   request.mutable_range()->set_reverse(range.reverse);
 }
 
+kv::v1::ScanRequest ScanRequestOf(const KvApi::ScanQuery& query, absl::Duration timeout) {
+  kv::v1::ScanRequest request;
+  request.set_prefix(query.prefix);
+  request.set_after(query.after);
+  request.set_keys_only(query.keys_only);
+  request.set_snapshot(query.snapshot);
+  SetKeyRange(query.range, request);
+  request.set_message_timeout_ms(
+      static_cast<uint32_t>(absl::ToInt64Milliseconds(std::clamp(timeout, absl::Milliseconds(1), kMaxTimeout))));
+  return request;
+}
+
 // Replaces the errors after which another scan would resume.
 absl::Status SnapshotFailure(const absl::Status& cause) {
   if (!IsRetryable(cause) && !absl::IsAborted(cause)) return cause;
@@ -54,14 +66,7 @@ absl::StatusOr<KvApi::ListPage> Client::List(const ListQuery& query, absl::Durat
 }
 
 absl::Status Client::Scan(const ScanQuery& query, const std::function<bool(KeyValue)>& each, absl::Duration timeout) {
-  kv::v1::ScanRequest request;
-  request.set_prefix(query.prefix);
-  request.set_after(query.after);
-  request.set_keys_only(query.keys_only);
-  request.set_snapshot(query.snapshot);
-  SetKeyRange(query.range, request);
-  request.set_message_timeout_ms(
-      static_cast<uint32_t>(absl::ToInt64Milliseconds(std::clamp(timeout, absl::Milliseconds(1), kMaxTimeout))));
+  kv::v1::ScanRequest request = ScanRequestOf(query, timeout);
   const std::stop_token cancel = unary_->CancelToken();
   bool progressed = false;
   // Ends the scan. An attempt that sets it reports success, so that it is not retried.
@@ -97,6 +102,32 @@ absl::Status Client::Scan(const ScanQuery& query, const std::function<bool(KeyVa
     left = progressed ? timeout : deadline - absl::Now() - pause;
     if (left <= absl::ZeroDuration()) return status;
     if (!PauseUnlessCancelled(pause, cancel)) return absl::CancelledError("cancelled");
+  }
+}
+
+absl::StatusOr<uint64_t> Client::Count(const ScanQuery& query, const std::function<void(uint64_t)>& on_progress,
+                                       absl::Duration timeout) {
+  constexpr int kMaxAttempts = 3;
+  kv::v1::ScanRequest request = ScanRequestOf(query, timeout);
+  request.set_count_only(true);
+  uint64_t count = 0;
+  const auto read = [&](const Connection& connection, grpc::ClientContext* context) {
+    count = 0;
+    ClientStream stream(connection.channel, *context, request, {"/troupe.kv.v1.KvService/Scan", timeout});
+    kv::v1::ScanResponse response;
+    while (stream.Read(response, absl::Now() + timeout)) {
+      // A node that is not upgraded yet sends the keys instead. Ignoring those would give a wrong count.
+      count += response.count() + static_cast<uint64_t>(response.entries_size());
+      if (on_progress != nullptr) on_progress(count);
+    }
+    return stream.Finish(response);
+  };
+  // A count cannot resume, so it starts again if a shard's view or the node is lost.
+  for (int attempt = 1;; ++attempt) {
+    const absl::Status status = unary_->Run(read, {timeout}, unary_->CancelToken());
+    if (status.ok()) return count;
+    const bool interrupted = absl::IsAborted(status) || (count > 0 && IsRetryable(status));
+    if (!interrupted || attempt == kMaxAttempts) return status;
   }
 }
 

@@ -1778,7 +1778,7 @@ type ScanRequest struct {
 	// How long the next message may take when the last one is taken: 5 s if absent, at most 30 s.
 	MessageTimeoutMs uint32    `protobuf:"varint,4,opt,name=message_timeout_ms,json=messageTimeoutMs,proto3" json:"message_timeout_ms,omitempty"`
 	Range            *KeyRange `protobuf:"bytes,5,opt,name=range,proto3" json:"range,omitempty"`
-	// Scans a snapshot of the whole cluster. A cluster takes one snapshot per second, and further ones wait.
+	// Scans a snapshot of the whole cluster. A cluster takes one snapshot at a time, and further ones wait.
 	Snapshot bool `protobuf:"varint,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// Only counts the keys. Their number is the sum of `count` over all messages.
 	CountOnly     bool `protobuf:"varint,7,opt,name=count_only,json=countOnly,proto3" json:"count_only,omitempty"`

@@ -3,6 +3,8 @@
 PYTEST_DONT_REWRITE: pytest would otherwise warn if this package, which has a plugin, is imported before it starts.
 """
 
+import pkgutil
+
 from . import txn
 from ._actors import AsyncActor
 from ._batches import Delete, Put
@@ -59,6 +61,9 @@ from .errors import (
     UnknownOutcomeError,
     WorkflowCancelledError,
 )
+
+# Stubs that a program generates from the .proto files are in a package `troupe` too, which this one would hide.
+__path__ = pkgutil.extend_path(__path__, __name__)
 
 __all__ = [
     "AbortedError",

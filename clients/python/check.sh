@@ -17,7 +17,7 @@ diff -r -x __init__.py -x __pycache__ "$out/generated" "$here/troupe/_proto" >/d
 wheel=("$out"/troupe_client-*.whl)
 python3 -m venv "$out/venv"
 "$bin/pip" install --quiet --disable-pip-version-check \
-  "${wheel[0]}[pydantic,testing]" pytest gevent fastapi uvicorn -r "$here/../../tools/lint_requirements.txt"
+  "${wheel[0]}[pydantic,testing]" pytest freezegun gevent fastapi uvicorn -r "$here/../../tools/lint_requirements.txt"
 
 cd "$here"
 orders=../examples/orders/python

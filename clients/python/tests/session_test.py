@@ -126,7 +126,7 @@ class UnaryTest(SessionNode):
 
         async def suspend(*_) -> None:
             if requests:
-                self.enterContext(mock.patch("time.time", return_value=time.time() + 3600))
+                self.enterContext(mock.patch("troupe._clock.wall", return_value=time.time() + 3600))
 
         del self.methods["Session"]
         requests = self.serve("Set", kv_pb2.SetRequest, answer)
@@ -304,7 +304,7 @@ class LifetimeTest(SessionNode):
         checks, abandoned = [], []
         self.enterContext(mock.patch.object(_session, "_CHECK_TIME", 30))
         # The watchdog makes the same checks, which must not be counted.
-        self.enterContext(mock.patch.object(Watchdog, "_should_leave", return_value=False))
+        self.enterContext(mock.patch.object(Watchdog, "_examine"))
         await self.client.set("k", "v")
         self.methods["Check"] = grpc.unary_unary_rpc_method_handler(check)
         (write,) = await self.hold()
@@ -331,7 +331,12 @@ class LedNode(SessionNode):
         session = grpc.stream_stream_rpc_method_handler(
             self._serve_leader, kv_pb2.SessionRequest.FromString, kv_pb2.SessionResponse.SerializeToString
         )
-        service = grpc.method_handlers_generic_handler("troupe.kv.v1.KvService", {"Session": session})
+        response = kv_pb2.SetResponse(version=BY_LEADER).SerializeToString()
+        methods = {
+            "Session": session,
+            "Set": grpc.unary_unary_rpc_method_handler(mock.AsyncMock(return_value=response)),
+        }
+        service = grpc.method_handlers_generic_handler("troupe.kv.v1.KvService", methods)
         server = grpc.aio.server(handlers=[service])
         self.routes = led_by(1, 1, f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}")
         self.routes.sender.node_id = "member"
@@ -369,6 +374,16 @@ class LeaderTest(LedNode):
     async def test_a_silent_leader_gets_no_calls_for_a_while(self) -> None:
         self.enterContext(mock.patch("troupe._session_keeper._FIRST_PAUSE", 60))
         self.assertEqual([await self.client.set(key, "v") for key in ("stuck", "k")], [STREAMED, STREAMED])
+
+
+class LargeRequestTest(LedNode):
+    async def test_it_goes_to_the_leader_only_if_that_is_an_endpoint(self) -> None:
+        self.assertEqual(await self.client.set("k", bytes(100_000)), UNARY)
+        async with troupe.AsyncClient([self.endpoint, *self.routes.nodes], spread=False, timeout=30) as client:
+            async with asyncio.timeout(30):
+                while await client.set("k", "v") != BY_LEADER:
+                    pass
+            self.assertEqual(await client.set("k", bytes(100_000)), BY_LEADER)
 
 
 class LargeAnswerTest(LedNode):

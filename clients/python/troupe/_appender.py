@@ -5,9 +5,9 @@ import collections
 import copy
 import dataclasses
 import math
-import time
 from typing import Any
 
+from . import _clock
 from ._connection import Connection, Rpc, time_left
 from ._encoding import Duration
 from ._fork import Owner, keep_forever
@@ -112,7 +112,7 @@ class Appender:
             return await self._send_alone(request, budget)
 
         result: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        deadline = time.monotonic() + budget
+        deadline = _clock.now() + budget
         batch = self._join(request.topic, _Append(request, size, deadline, budget * _DEADLINE_SLACK, result))
         try:
             return await result

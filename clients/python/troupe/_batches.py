@@ -1,9 +1,9 @@
 """Reads and writes of many keys, each by itself."""
 
 import dataclasses
-import time
 from collections.abc import Iterable
 
+from . import _clock
 from ._connection import Connection, Rpc, time_left
 from ._encoding import BadValueError, Data, Duration, to_bytes, to_millis
 from ._key_calls import KeyCalls, KeyRpc
@@ -74,7 +74,7 @@ def batch_key(key: Data, field: str) -> bytes:
 async def get_each(
     connection: Connection, keys: list[bytes], timeout: Duration | None
 ) -> list[kv_pb2.KeyResult | TroupeError]:
-    deadline = time.monotonic() + connection.budget(timeout)
+    deadline = _clock.now() + connection.budget(timeout)
     if not keys:
         return []
     response = await connection.call(BATCH_GET, kv_pb2.BatchGetRequest(keys=keys), timeout)
@@ -166,7 +166,7 @@ async def delete_range(connection: Connection, prefix: bytes, all_keys: bool, ti
     if not prefix and not all_keys:
         raise InvalidArgumentError("an empty prefix would delete all keys; pass all_keys=True if you mean that")
     budget = connection.budget(timeout)
-    deadline, deleted = time.monotonic() + budget, 0
+    deadline, deleted = _clock.now() + budget, 0
     request = kv_pb2.DeleteRangeRequest(prefix=prefix, all_keys=all_keys)
     # The first call only fixes the starting point.
     rpc = dataclasses.replace(_DELETE_RANGE, retry=Retry.READ)

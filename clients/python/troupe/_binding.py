@@ -1,8 +1,7 @@
 """Keeps a client with one cluster. docs/guides/sdks.md has the rule, which all SDKs share."""
 
-import contextlib
 import logging
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from ._channel import CLUSTER_HEADER, Call, Channel, Cluster, Metadata, StatusError
 
@@ -54,10 +53,14 @@ class BoundChannel:
         self._channel, self._endpoint, self._binding = channel, endpoint, binding
         self.connect, self.close = channel.connect, channel.close
         self.is_congested, self.is_transferring = channel.is_congested, channel.is_transferring
+        self.silence = channel.silence
 
     async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> bytes:
-        with self._observing_errors():
+        try:
             reply = await self._channel.call(path, request, timeout, self._with_cluster(metadata))
+        except StatusError as error:
+            self._binding.observe(self._endpoint, error.cluster)
+            raise
         self._binding.observe(self._endpoint, reply.cluster)
         return reply.message
 
@@ -66,8 +69,11 @@ class BoundChannel:
 
     async def read(self, call: Call) -> bytes | None:
         """Returns None at the end of the stream."""
-        with self._observing_errors():
+        try:
             reply = await call.read()
+        except StatusError as error:
+            self._binding.observe(self._endpoint, error.cluster)
+            raise
         if reply is None:
             return None
         self._binding.observe(self._endpoint, reply.cluster)
@@ -75,11 +81,3 @@ class BoundChannel:
 
     def _with_cluster(self, metadata: Metadata) -> Metadata:
         return (*metadata, (CLUSTER_HEADER, self._binding.id)) if self._binding.id else metadata
-
-    @contextlib.contextmanager
-    def _observing_errors(self) -> Iterator[None]:
-        try:
-            yield
-        except StatusError as error:
-            self._binding.observe(self._endpoint, error.cluster)
-            raise

@@ -2,17 +2,17 @@
 
 import asyncio
 import contextlib
+import functools
 import logging
 import os
 import sys
-import time
 import weakref
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
-from . import _sockets
+from . import _clock, _sockets
 from ._fork import before_fork, keep_forever, on_fork
 from ._hosts import static_target
 from ._liveness import Liveness
@@ -105,6 +105,12 @@ class StatusError(Exception):
         self.code, self.message, self.details, self.cluster = code, message, details, cluster
 
 
+def _is_cancelling() -> bool:
+    """In a frame that raises, a reference to the task would form a cycle with its error, and keep the connection."""
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0
+
+
 @contextlib.contextmanager
 def _statuses() -> Iterator[None]:
     try:
@@ -115,8 +121,7 @@ def _statuses() -> Iterator[None]:
         raise StatusError(error.code().value[0], error.details() or "", details, _cluster_in(trailers)) from None
     except asyncio.CancelledError:
         # gRPC also raises this, in a task that nobody has cancelled, when the channel is closed.
-        task = asyncio.current_task()
-        if task and task.cancelling():
+        if _is_cancelling():
             raise
         raise StatusError(Code.CANCELLED, "the channel was closed") from None
 
@@ -186,7 +191,9 @@ class Channel:
                 weakref.finalize(self, self._tunnel.close).atexit = False
         # Ends with the latest attempt to connect.
         self._connecting: asyncio.Future[None] | None = None
-        self._liveness = Liveness(self._probe, self._tunnel)
+        # gRPC disconnects when its channel is dropped, so no cycle may keep that until the next garbage collection.
+        this = weakref.ref(self)
+        self._liveness = Liveness(lambda: (channel := this()) and channel._probe(), self._tunnel)
         ping_timeout = self._liveness.mark if self._liveness.sees_bytes else _FALLBACK_PING_TIMEOUT_MS
         target = endpoint
         options = [*_OPTIONS, ("grpc.keepalive_timeout_ms", ping_timeout), ("grpc.http2.ping_timeout_ms", ping_timeout)]
@@ -199,13 +206,15 @@ class Channel:
                 if pem is None
                 else grpc.aio.secure_channel(target, grpc.ssl_channel_credentials(*pem), options)
             )
+        # gRPC registers a method anew each time that it is asked for it.
+        self._unary_method = functools.cache(self._channel.unary_unary)
         _objects.add(self)
 
     async def connect(self, timeout: float) -> bool:
         """Returns whether it had no connection."""
         if self._channel.get_state() == grpc.ChannelConnectivity.READY:
             return False
-        deadline = time.monotonic() + timeout
+        deadline = _clock.now() + timeout
         if self._connecting and not self._connecting.done():
             # Otherwise each caller of a burst would make a call to connect, and the requests would wait behind those.
             await asyncio.wait([self._connecting], timeout=timeout)
@@ -216,7 +225,7 @@ class Channel:
                 raise StatusError(Code.CANCELLED, "the channel was closed")
         self._connecting = connecting = asyncio.get_running_loop().create_future()
         try:
-            await self._await_connection(deadline - time.monotonic())
+            await self._await_connection(deadline - _clock.now())
         finally:
             connecting.set_result(None)
         return True
@@ -246,15 +255,19 @@ class Channel:
         """Whether a large message is under way. Unlike `is_congested`, this does not wait for the node."""
         return self._liveness.has_partial_message()
 
+    async def silence(self) -> float:
+        """The time for which calls have waited while no byte has moved. It is 0 if the bytes cannot be counted."""
+        return self._liveness.silence()
+
     def _probe(self) -> Any:
         """Starts a small call, which need not be awaited. Returns None without a connection."""
         if self._channel.get_state() != grpc.ChannelConnectivity.READY:
             return None
-        return self._channel.unary_unary(_HEALTH_CHECK)(b"", timeout=_PROBE_TIMEOUT)
+        return self._unary_method(_HEALTH_CHECK)(b"", timeout=_clock.grpc_timeout(_PROBE_TIMEOUT))
 
     async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> Reply:
         with _statuses():
-            call = self._channel.unary_unary(path)(request, timeout=timeout, metadata=metadata)
+            call = self._unary_method(path)(request, timeout=_clock.grpc_timeout(timeout), metadata=metadata)
             response: bytes = await self._liveness.wait_for(call)
             return Reply(response, _cluster_in(await call.initial_metadata()))
 

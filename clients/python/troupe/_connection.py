@@ -5,11 +5,11 @@ import contextlib
 import dataclasses
 import math
 import random
-import time
 import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Generic, TypeVar
 
+from . import _clock
 from ._binding import BoundChannel, ClusterBinding
 from ._callers import calling_as
 from ._channel import Channel, Pem, StatusError
@@ -79,9 +79,9 @@ class Attempts(Generic[R]):
         self.rpc, self.request, self._check, self._write_id = rpc, request, check, write_id
         has_id = write_id is not None
         self.budget = min(budget, _MAX_RETRY_TIME) if has_id else budget
-        self.deadline = time.monotonic() + self.budget
+        self.deadline = _clock.now() + self.budget
         # The monotonic clock stands still while the machine is suspended, but the cluster's does not.
-        self.id_expires = time.time() + _MAX_RETRY_TIME if has_id else math.inf
+        self.id_expires = _clock.wall() + _MAX_RETRY_TIME if has_id else math.inf
         # A node that gives up answers shortly before the deadline. A retry would only replace its error by a timeout.
         self.last_start = self.deadline - min(self.budget / 5, 0.5)
         # The error of the first attempt that may have taken effect.
@@ -91,9 +91,15 @@ class Attempts(Generic[R]):
         # The latest failure that says something about the cluster.
         self.failure: Failure | None = None
 
+    def patience(self, hold: float) -> float:
+        """How long an attempt waits on a silent connection, so that the call still has time for another endpoint."""
+        # Leaving would only make the outcome unknown, unless the call can be repeated.
+        can_be_repeated = self.rpc.retry in (Retry.READ, Retry.WRITE)
+        return (self.budget - hold) / 3 if can_be_repeated and hold < self.budget else math.inf
+
     def may_send(self) -> bool:
         """False if an earlier attempt may have taken effect, and the cluster may have forgotten its request ID."""
-        return not (self.doubt or self.hedged) or time.time() <= self.id_expires
+        return not (self.doubt or self.hedged) or _clock.wall() <= self.id_expires
 
     def record(self, result: R | Failure) -> R | Failure:
         """Returns the result of the attempt, which is a failure too if the check finds one in the response."""
@@ -129,14 +135,14 @@ class Link:
 
     channel: BoundChannel
     pem: Pem | None
-    created: float = dataclasses.field(default_factory=time.monotonic)
+    created: float = dataclasses.field(default_factory=_clock.now)
     users: int = 0
     has_connected: bool = False
 
 
 def time_left(deadline: float) -> float:
     """The timeout of a further call within a deadline on the monotonic clock."""
-    if (left := deadline - time.monotonic()) <= 0:
+    if (left := deadline - _clock.now()) <= 0:
         raise DeadlineExceededError("the time ran out")
     return left
 
@@ -190,7 +196,14 @@ class Connection:
         # The `stop` methods of the services that run handlers.
         self.service_stops: set[Callable[[], Awaitable[None]]] = set()
         self._consumer_flushes: dict[Callable[[], Awaitable[None]], tuple[str, str]] = {}
-        self._watchdog = Watchdog(len(self.endpoints), self._serves, self.spawn)
+        # A cycle would keep the channels of a dropped client open until the next garbage collection.
+        this: Connection = weakref.proxy(self)
+        self._watchdog = Watchdog(
+            len(self.endpoints),
+            serves=lambda node: this._serves(node),
+            silence=lambda node: this._silence(node),
+            spawn=lambda work: this.spawn(work),
+        )
 
     @classmethod
     def _after_fork(cls) -> None:
@@ -234,6 +247,12 @@ class Connection:
         self.lasting_tasks.add(task)
         task.add_done_callback(self.lasting_tasks.discard)
         return task
+
+    def call_soon(self, callback: Callable[[], None]) -> None:
+        """Runs `callback` on the connection's event loop, if it has an open one. Any thread may call this."""
+        if self._loop:
+            with contextlib.suppress(RuntimeError):
+                self._loop.call_soon_threadsafe(callback)
 
     def check_open(self) -> None:
         notice_fork()
@@ -298,7 +317,7 @@ class Connection:
         if link is None or link.pem != self.credentials.pem:
             link = self._replace(node)
         link.users += 1
-        began = time.monotonic()
+        began = _clock.now()
         # The only endpoint may be a balancer, which can lead the next connection to a machine that answers.
         balanced = len(self.endpoints) == 1
         patience = _MIN_CHANNEL_AGE if balanced else _CONNECT_TIMEOUT
@@ -311,7 +330,7 @@ class Connection:
             self.release(link)
             self.check_open()
             self.credentials.refresh(now=True)
-            old = time.monotonic() > link.created + _MIN_CHANNEL_AGE
+            old = _clock.now() > link.created + _MIN_CHANNEL_AGE
             if old and link is self._current.get(node):
                 if error.code == Code.UNAVAILABLE:
                     self._replace(node)
@@ -374,19 +393,23 @@ class Connection:
 
         silent.users += 1
         self._replace(node)
-        self.spawn(await_late_connection(time.monotonic()))
+        self.spawn(await_late_connection(_clock.now()))
 
     def _close_if_unused(self, link: Link) -> None:
-        async def close() -> None:
-            await link.channel.close()
-            self._links.discard(link)
+        if not link.users and link not in self._current.values() and link in self._links and not self._closed:
+            self.spawn(self._close_link(link))
 
-        if not link.users and not self._closed and link in self._links and link not in self._current.values():
-            self.spawn(close())
+    async def _close_link(self, link: Link) -> None:
+        await link.channel.close()
+        self._links.discard(link)
 
     async def _serves(self, node: int) -> bool:
         async with self.borrow(node) as channel:
             return await reaches_majority(channel, _ATTEMPT_TIMEOUT)
+
+    async def _silence(self, node: int) -> float:
+        link = self._current.get(node)
+        return await link.channel.silence() if link else 0
 
     async def while_serving(self, node: int, grace: float, work: Awaitable[None]) -> None:
         """After `grace` seconds, gives `work` up if the node is cut off."""
@@ -399,15 +422,6 @@ class Connection:
         """Calls with a new request ID."""
         with self.request_ids.assign(request.request_id) as write_id:
             return await self.call(rpc, request, timeout, hold=hold, write_id=write_id)
-
-    async def pages(self, rpc: Rpc[R], request: Any, timeout: Duration | None) -> AsyncIterator[R]:
-        """Follows `next_page_token`. `timeout` applies to each page."""
-        while True:
-            page: Any = await self.call(rpc, request, timeout)
-            yield page
-            if not page.next_page_token:
-                return
-            request.page_token = page.next_page_token
 
     async def call(
         self,
@@ -423,16 +437,18 @@ class Connection:
         attempts = Attempts(rpc, request, self.budget(timeout), check, write_id)
         return attempts.conclude(await self.retry(attempts, hold=hold))
 
-    async def retry(self, attempts: Attempts[R], *, hold: float = 0, stream: Streamer[R] | None = None) -> R | Failure:
-        """Tries the endpoints in turn. Returns the response, or the failure that the call should report."""
+    async def retry(
+        self, attempts: Attempts[R], *, hold: float = 0, stream: Streamer[R] | None = None, first: int | None = None
+    ) -> R | Failure:
+        """Tries the endpoints in turn, from `first` or the current one. Returns the response, or the failure."""
         rpc, request = attempts.rpc, attempts.request
-        node = self.node
+        node = self.node if first is None else first
         for attempt, pause in enumerate(pauses(len(self.endpoints))):
             limit = _ATTEMPT_TIMEOUT * (1 + attempt // len(self.endpoints))
             result = attempts.record(await self._attempt(node, attempts, hold, limit, stream))
             if not isinstance(result, Failure) or not result.transient:
                 return result
-            if result.id_in_use and time.monotonic() < attempts.last_start:
+            if result.id_in_use and _clock.now() < attempts.last_start:
                 # The node is healthy, and the request has a new ID.
                 continue
             not_durable = rpc.retry is Retry.ACTOR and request.retry and result.error.reason == "CONNECTION_LOST"
@@ -440,9 +456,12 @@ class Connection:
                 request.retry = True
             self.avoid(node)
             node = (node + 1) % len(self.endpoints)
-            if not_durable or (attempts.doubt and rpc.retry is Retry.NEVER) or time.monotonic() >= attempts.last_start:
+            if not_durable or (attempts.doubt and rpc.retry is Retry.NEVER) or _clock.now() >= attempts.last_start:
                 break
-            await asyncio.sleep(min(pause, attempts.last_start - time.monotonic()))
+            if pause and _clock.loop_is_frozen():
+                frozen = UnavailableError(f"{result.error}; {_clock.FROZEN_LOOP}")
+                return dataclasses.replace(result, error=frozen)
+            await asyncio.sleep(min(pause, attempts.last_start - _clock.now()))
         assert attempts.failure is not None
         return attempts.failure
 
@@ -451,29 +470,30 @@ class Connection:
     ) -> R | Failure:
         rpc, request, deadline = attempts.rpc, attempts.request, attempts.deadline
         try:
-            link = await self.channel(node, deadline - time.monotonic())
+            link = await self.channel(node, deadline - _clock.now())
         except UnavailableError as error:
             return Failure(error, transient=True, connected=False)
         except ClosedError as error:
             return Failure(error, transient=False)
         # The files may have changed while it was connecting.
         version = self.credentials.version if link.pem == self.credentials.pem else -1
-        grace = hold + limit / 3
+        patience = attempts.patience(hold)
+        grace = hold + min(limit / 3, patience / 2)
         try:
             if stream and attempts.may_send():
-                result = await self._watchdog.guard(node, grace, stream(node, link.channel))
+                result = await self._watchdog.guard(node, grace, stream(node, link.channel), patience)
                 if result is not None:
                     return result
             # The request ID may also have expired while the call was waiting for a stream.
             if not attempts.may_send():
                 late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
                 return Failure(late, transient=False)
-            watched = hold < math.inf and not rpc.path.startswith(_URGENT_SERVICES)
-            timeout = min(hold + (math.inf if watched else limit), deadline - time.monotonic())
+            is_urgent = rpc.path.startswith(_URGENT_SERVICES)
+            timeout = min(hold + limit if is_urgent else math.inf, deadline - _clock.now())
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
             metadata = with_traceparent(self.credentials.metadata)
             call = link.channel.call(rpc.path, request.SerializeToString(), timeout, metadata)
-            return rpc.parse(await (self._watchdog.guard(node, grace, call) if watched else call))
+            return rpc.parse(await (self._watchdog.guard(node, grace, call, patience) if hold < math.inf else call))
         except StatusError as status:
             if self._closed:
                 return Failure(ClosedError("the client was closed during the call"), transient=False, in_doubt=True)

@@ -6,10 +6,10 @@ import math
 import os
 import re
 import ssl
-import time
 from pathlib import Path
 from typing import Any, Self
 
+from . import _clock
 from ._channel import Metadata, Pem
 from .errors import InvalidArgumentError
 
@@ -73,7 +73,7 @@ class Credentials:
                 # The path is left out, because it may be a token that was given by mistake.
                 raise InvalidArgumentError(f"cannot read the token file: {error.strerror}") from None
         self.version = 0
-        self._checked = time.monotonic()
+        self._checked = _clock.now()
         self._complaints: dict[str, str] = {}
 
     def __getstate__(self) -> dict[str, Any]:
@@ -114,9 +114,9 @@ class Credentials:
 
     def refresh(self, *, now: bool = False) -> None:
         """Adopts the files that have changed and are valid. Unless `now`, it looks at most once a second."""
-        if self.pem is None or (not now and time.monotonic() < self._checked + _CHECK_INTERVAL):
+        if self.pem is None or (not now and _clock.now() < self._checked + _CHECK_INTERVAL):
             return
-        self._checked = time.monotonic()
+        self._checked = _clock.now()
         before = self.pem, self.metadata
         for name, paths, reload in (
             ("CA", [self._ca], self._reload_ca),

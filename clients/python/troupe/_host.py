@@ -5,11 +5,10 @@ import dataclasses
 import functools
 import itertools
 import json
-import time
 from collections.abc import AsyncIterator, Callable, Collection
 from typing import Any, Protocol
 
-from . import _actors
+from . import _actors, _clock
 from ._actor_types import Method
 from ._asks import Asker, Asks
 from ._callers import calling_as
@@ -128,7 +127,7 @@ class _Invocation:
 
     async def _run(self) -> None:
         current_occupant.set(self._job)
-        overdue_at = time.monotonic() + _BATCH_TIME
+        overdue_at = _clock.now() + _BATCH_TIME
         try:
             state = await self._load()
         except Exception as error:
@@ -137,7 +136,7 @@ class _Invocation:
             return
         size = 0
         if len(self._wire.turns) > 1:
-            delay = overdue_at - time.monotonic()
+            delay = overdue_at - _clock.now()
             self._early_report = asyncio.get_running_loop().call_later(delay, self._report_early)
         self._instance.remember(self._wire, state)
         for turn in self._wire.turns:
@@ -151,7 +150,7 @@ class _Invocation:
             if not self._job.cancelled.is_set():
                 self._instance.remember(self._wire, state)
             size += outcome.ByteSize()
-            overdue = self._overdue or time.monotonic() >= overdue_at
+            overdue = self._overdue or _clock.now() >= overdue_at
             leaves = outcome.passivate or outcome.deletes_actor
             if overdue or size >= _ENOUGH_RESULT_BYTES or leaves or (outcome.code and turn.message_id):
                 break

@@ -6,10 +6,10 @@ No call waits for a leader's session to open, so an advertised address that lead
 import asyncio
 import dataclasses
 import functools
-import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from . import _clock
 from ._binding import BoundChannel
 from ._connection import Attempts, Check, Connection, Rpc
 from ._encoding import Duration
@@ -44,6 +44,13 @@ class KeyCalls:
 
     def __reduce__(self) -> tuple[Any, ...]:
         return KeyCalls, (self._connection, self._endpoints_only)
+
+    def __del__(self) -> None:
+        """The sessions' tasks do not refer to this object. Ending them lets a dropped client's connection go too."""
+        if self._owner.here:
+            for keeper in self._endpoints:
+                self._connection.call_soon(keeper.close)
+            self._connection.call_soon(self._routes.close)
 
     def _start_over(self) -> None:
         connection = self._connection
@@ -85,7 +92,7 @@ class KeyCalls:
     ) -> R:
         connection = self._connection
         # The calls in a session cannot have trace contexts of their own.
-        if is_sampled() or request.ByteSize() > _MAX_STREAMED_BYTES:
+        if is_sampled():
             return await connection.call(rpc, request, timeout, check=check, write_id=write_id)
         attempts = Attempts(rpc, request, connection.budget(timeout), check, write_id)
         connection.check_open()
@@ -93,9 +100,16 @@ class KeyCalls:
             # The sessions stay with the parent of a fork.
             self._start_over()
         leader = self._routes.leader_of(key)
+        if request.ByteSize() > _MAX_STREAMED_BYTES:
+            return attempts.conclude(await connection.retry(attempts, first=self._endpoint_of(leader)))
         if leader and leader.address != connection.endpoints[connection.node] and (session := leader.session()):
             return attempts.conclude(await self._try_leader_first(leader, session, rpc.kind, attempts))
         return attempts.conclude(await self._try_endpoints(rpc.kind, attempts))
+
+    def _endpoint_of(self, leader: SessionKeeper | None) -> int | None:
+        """Any other node would have to pass a large request on. An open session shows that the leader answers."""
+        endpoints = self._connection.endpoints
+        return endpoints.index(leader.address) if leader and leader.is_open and leader.address in endpoints else None
 
     async def _try_leader_first(
         self, leader: SessionKeeper, session: Session, kind: str, attempts: Attempts[R]
@@ -108,13 +122,13 @@ class KeyCalls:
         if isinstance(outcome, Failure) and session.is_closed:
             leader.suspend()
         result = attempts.record(outcome)
-        if isinstance(result, Failure) and result.transient and time.monotonic() < attempts.last_start:
+        if isinstance(result, Failure) and result.transient and _clock.now() < attempts.last_start:
             return await self._try_endpoints(kind, attempts)
         return result
 
     async def _stalls(self, leader: SessionKeeper, session: Session, call: StreamedCall, patience: float) -> bool:
         """Waits for the call to end, or returns True once the endpoints should get it too. Suspends a silent leader."""
-        since = time.monotonic()
+        since = _clock.now()
         while not await call.wait(since + patience):
             has_responded = leader.last_response > since
             if not has_responded and not await session.is_transferring():
@@ -125,9 +139,9 @@ class KeyCalls:
             if session.last_response <= since and session.has_get_before(call):
                 return True
             # A call that a busy leader has not answered is still left some time at the endpoints.
-            if call.deadline - time.monotonic() < 2 * patience:
+            if call.deadline - _clock.now() < 2 * patience:
                 return True
-            since = leader.last_response if has_responded else time.monotonic()
+            since = leader.last_response if has_responded else _clock.now()
         return False
 
     async def _hedge(self, call: StreamedCall, attempts: Attempts[R]) -> R | Failure:
@@ -157,7 +171,7 @@ class KeyCalls:
                 # Beside a large message each round trip is slow, and waiting for a handshake would add one.
                 if await channel.is_transferring():
                     return None
-                failure = await keeper.await_opening(attempts.deadline - time.monotonic())
+                failure = await keeper.await_opening(attempts.deadline - _clock.now())
                 if failure and failure.code in UNANSWERED:
                     return Failure(UnavailableError(failure.message), transient=True)
                 session = keeper.session()

@@ -3,13 +3,14 @@
 import contextlib
 import dataclasses
 import itertools
-from collections.abc import AsyncIterator, Iterable, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from typing import Any, Literal
 
 from ._batches import BATCH_GET, Delete, Put, batch_key, delete_range, get_each, to_condition, write_each
 from ._connection import Connection, Rpc
 from ._encoding import Data, Duration, to_bytes, to_int64, to_millis
 from ._key_calls import KeyCalls, KeyRpc
+from ._paging import Items, Pages, fetch_pages
 from ._proto import coordination_pb2, kv_pb2
 from ._retry import Retry
 from ._scan import scan_responses
@@ -39,6 +40,15 @@ class Entry:
     ttl: float | None
     # 0 if the key has no lease, and always in the result of `get_many` and `batch_get`.
     lease: int
+
+    def __init__(self, key: bytes, value: bytes, version: int, ttl: float | None, lease: int) -> None:
+        # The generated constructor of a frozen class is three times as slow, which would dominate a long listing.
+        fields = self.__dict__
+        fields["key"] = key
+        fields["value"] = value
+        fields["version"] = version
+        fields["ttl"] = ttl
+        fields["lease"] = lease
 
 
 @dataclasses.dataclass(frozen=True)
@@ -91,6 +101,11 @@ def _entry(key: bytes, wire: Any) -> Entry:
     return Entry(key, wire.value, wire.version, wire.ttl_ms / 1000 or None, getattr(wire, "lease", 0))
 
 
+def _entries(page: kv_pb2.ListResponse | kv_pb2.ScanResponse) -> Iterator[Entry]:
+    for wire in page.entries:
+        yield Entry(wire.key, wire.value, wire.version, wire.ttl_ms / 1000 or None, wire.lease)
+
+
 def _key_range(from_key: Data, to_key: Data, reverse: bool) -> kv_pb2.KeyRange | None:
     """None if it would change nothing."""
     wire = kv_pb2.KeyRange(from_key=to_bytes(from_key, "from_key"), to_key=to_bytes(to_key, "to_key"), reverse=reverse)
@@ -122,7 +137,9 @@ class KeyValue:
         request = kv_pb2.GetRequest(key=to_bytes(key, "key"))
         try:
             return _entry(request.key, await self._key_calls.call(_GET, request.key, request, timeout))
-        except NotFoundError:
+        except NotFoundError as error:
+            # The frames refer to the error and to the client, which would stay until the next garbage collection.
+            error.__traceback__ = None
             return None
 
     async def get_many(self, keys: Iterable[Data], *, timeout: Duration | None = None) -> list[Entry | None]:
@@ -209,7 +226,7 @@ class KeyValue:
         request = kv_pb2.SetTtlRequest(key=to_bytes(key, "key"), ttl_ms=to_millis(ttl))
         return (await self._key_calls.write(_SET_TTL, request.key, request, timeout)).version
 
-    async def list(
+    def list(
         self,
         prefix: Data = b"",
         *,
@@ -224,17 +241,19 @@ class KeyValue:
 
         `from_key` is the lowest key, and all keys are below `to_key`, also with `reverse`. An empty one is no bound.
         """
-        request = kv_pb2.ListRequest(
-            prefix=to_bytes(prefix, "prefix"),
-            range=_key_range(from_key, to_key, reverse),
-            keys_only=keys_only,
-            page_size=page_size,
-        )
-        async for page in self._connection.pages(_LIST, request, timeout):
-            for entry in page.entries:
-                yield _entry(entry.key, entry)
 
-    async def scan(
+        def start() -> Pages[Entry]:
+            request = kv_pb2.ListRequest(
+                prefix=to_bytes(prefix, "prefix"),
+                range=_key_range(from_key, to_key, reverse),
+                keys_only=keys_only,
+                page_size=page_size,
+            )
+            return fetch_pages(self._connection, _LIST, request, timeout, _entries)
+
+        return Items(start)
+
+    def scan(
         self,
         prefix: Data = b"",
         *,
@@ -250,16 +269,19 @@ class KeyValue:
         After a failure it resumes behind the last key, except that a snapshot scan which has yielded entries raises
         AbortedError. `timeout` applies to each wait for further entries.
         """
-        request = kv_pb2.ScanRequest(
-            prefix=to_bytes(prefix, "prefix"),
-            range=_key_range(from_key, to_key, reverse),
-            keys_only=keys_only,
-            snapshot=snapshot,
-        )
-        async with contextlib.aclosing(scan_responses(self._connection, request, timeout)) as responses:
-            async for response in responses:
-                for entry in response.entries:
-                    yield _entry(entry.key, entry)
+
+        async def pages() -> Pages[Entry]:
+            request = kv_pb2.ScanRequest(
+                prefix=to_bytes(prefix, "prefix"),
+                range=_key_range(from_key, to_key, reverse),
+                keys_only=keys_only,
+                snapshot=snapshot,
+            )
+            async with contextlib.aclosing(scan_responses(self._connection, request, timeout)) as responses:
+                async for response in responses:
+                    yield _entries(response)
+
+        return Items(pages)
 
     async def txn(
         self,

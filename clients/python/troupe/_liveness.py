@@ -53,6 +53,10 @@ class Liveness:
         moved, delivered = self._history[0]
         return self._moved - moved >= self._delivered - delivered + _MIN_TRANSFER_BYTES
 
+    def silence(self) -> float:
+        """The time for which calls have waited while no byte has moved on any connection."""
+        return _TICK * min((silent for _, silent in self._connections.values()), default=0)
+
     async def wait_for(self, pending: Awaitable[Any]) -> Any:
         self._waiting += 1
         if self._timer is None and self.sees_bytes:

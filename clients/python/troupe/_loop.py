@@ -6,10 +6,10 @@ import contextlib
 import math
 import sys
 import threading
-import time
 from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, TypeVar
 
+from . import _clock
 from ._connection import Connection
 from ._fork import fork_in_c_is_ahead, keep_forever, notice_fork, on_fork
 from ._streams import log
@@ -21,6 +21,14 @@ R = TypeVar("R")
 # How long the loop may take to answer once a call's time is up.
 _MAX_LAG = 0.5
 _BLOCKED = "the client's event loop is blocked; async handlers must not block it"
+
+
+def _new_event_loop() -> asyncio.AbstractEventLoop:
+    loop = asyncio.new_event_loop()
+    # Other loops, such as uvloop, do not read their clock through the module `time`.
+    if isinstance(loop, asyncio.BaseEventLoop):
+        loop.time = _clock.now  # type: ignore[method-assign]
+    return loop
 
 
 class _Loop:
@@ -41,7 +49,7 @@ class _Loop:
     def _create(self, created: concurrent.futures.Future[asyncio.AbstractEventLoop]) -> None:
         # If gevent has replaced the selector, that works only in the thread that has made it.
         try:
-            created.set_result(loop := asyncio.new_event_loop())
+            created.set_result(loop := _new_event_loop())
         except Exception as error:
             created.set_exception(error)
         else:
@@ -93,9 +101,9 @@ class _Completion:
 
     def wait(self, timeout: float) -> bool:
         # A signal does not end a wait if it comes just before it, or to another thread. Its handler runs between waits.
-        deadline = time.monotonic() + timeout
-        while not self._pending.acquire(timeout=min(max(deadline - time.monotonic(), 0), _MAX_LAG)):
-            if time.monotonic() >= deadline:
+        deadline = _clock.now() + timeout
+        while not self._pending.acquire(timeout=min(max(deadline - _clock.now(), 0), _MAX_LAG)):
+            if _clock.now() >= deadline:
                 return False
         return True
 

@@ -3,13 +3,14 @@
 import asyncio
 import dataclasses
 import datetime
-import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
+from . import _clock
 from ._connection import Connection, Rpc, time_left
 from ._encoding import Duration, from_json, to_millis, to_text, to_time
 from ._messages import from_message
+from ._paging import Pages, fetch_pages, itemized
 from ._proto import virtual_pb2 as pb
 from ._retry import Retry, pauses
 from ._shapes import Shape
@@ -162,17 +163,17 @@ async def wait_for(
 ) -> R:
     """Repeats a long poll, which takes the time to wait and a timeout, until `obstacle` is empty for its answer."""
     budget = connection.budget(timeout)
-    deadline, margin = time.monotonic() + budget, min(_ANSWER_TIME, budget / 5)
+    deadline, margin = _clock.now() + budget, min(_ANSWER_TIME, budget / 5)
     backoff, cause = pauses(1), "no node has answered"
-    while (left := deadline - time.monotonic()) > margin:
-        next_poll = time.monotonic() + next(backoff)
+    while (left := deadline - _clock.now()) > margin:
+        next_poll = _clock.now() + next(backoff)
         try:
             wire = await poll(connection, actor, min(left - margin, _LONG_POLL), min(left, _MAX_POLL_TIMEOUT))
             if not (cause := obstacle(wire)):
                 return wire
         except (UnavailableError, DeadlineExceededError, OverloadedError) as error:
             cause = str(error)
-        await asyncio.sleep(min(next_poll, deadline) - time.monotonic())
+        await asyncio.sleep(min(next_poll, deadline) - _clock.now())
     await asyncio.sleep(left)
     raise DeadlineExceededError(f"{actor} was not reported {goal} within {budget:g} s: {cause}")
 
@@ -182,12 +183,16 @@ async def delete(connection: Connection, actor: str, timeout: Duration | None) -
     return (await connection.write(_DELETE, request, timeout)).deleted
 
 
-async def dead_letters(connection: Connection, actor: str, timeout: Duration | None) -> AsyncIterator[DeadLetter]:
+def _dead_letters(page: pb.ListDeadLettersResponse) -> Iterator[DeadLetter]:
+    return map(_dead_letter, page.dead_letters)
+
+
+@itemized
+async def dead_letters(connection: Connection, actor: str, timeout: Duration | None) -> Pages[DeadLetter]:
     request = pb.ListDeadLettersRequest(actor=to_text(actor, "the actor's name"))
     while True:
         page = await connection.call(_DEAD_LETTERS, request, timeout)
-        for each in page.dead_letters:
-            yield _dead_letter(each)
+        yield _dead_letters(page)
         if not page.next:
             return
         setattr(request, "from", page.next)
@@ -205,24 +210,21 @@ def _type_name(name: str) -> str:
     return name
 
 
-async def actors_of_type(connection: Connection, name: str, timeout: Duration | None) -> AsyncIterator[str]:
+@itemized
+def actors_of_type(connection: Connection, name: str, timeout: Duration | None) -> Pages[str]:
     request = pb.ListVirtualActorsRequest(type=_type_name(name), page_size=_PAGE_SIZE)
-    async for page in connection.pages(_LIST, request, timeout):
-        for actor in page.actors:
-            yield actor
+    return fetch_pages(connection, _LIST, request, timeout, lambda page: page.actors)
 
 
-async def dead_letters_of_type(
-    connection: Connection, name: str, timeout: Duration | None
-) -> AsyncIterator[DeadLetter]:
-    async for page in connection.pages(_DEAD_LETTERS, pb.ListDeadLettersRequest(type=_type_name(name)), timeout):
-        for each in page.dead_letters:
-            yield _dead_letter(each)
+@itemized
+def dead_letters_of_type(connection: Connection, name: str, timeout: Duration | None) -> Pages[DeadLetter]:
+    request = pb.ListDeadLettersRequest(type=_type_name(name))
+    return fetch_pages(connection, _DEAD_LETTERS, request, timeout, _dead_letters)
 
 
 async def replay_type(connection: Connection, name: str, timeout: Duration | None) -> Replayed:
     request = pb.ReplayDeadLettersRequest(type=_type_name(name), all=True)
-    deadline = time.monotonic() + connection.budget(timeout)
+    deadline = _clock.now() + connection.budget(timeout)
     count = 0
     skipped = 0
     while True:

@@ -6,11 +6,11 @@ import copy
 import dataclasses
 import functools
 import math
-import time
 import uuid
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from . import _clock
 from ._connection import Connection, Rpc
 from ._dispatcher import Dispatcher
 from ._encoding import Duration, to_count, to_seconds
@@ -112,7 +112,7 @@ class Publisher:
             self._sender.add_done_callback(self._fail_queued)
         # A batch mixes the messages of several traces.
         message.traceparent = traceparent()
-        pending = _Pending(message, time.monotonic() + budget, asyncio.get_running_loop().create_future())
+        pending = _Pending(message, _clock.now() + budget, asyncio.get_running_loop().create_future())
         self._queue.append(pending)
         try:
             async with asyncio.timeout(budget + _ERROR_MARGIN):
@@ -145,7 +145,7 @@ class Publisher:
                 raise
 
     async def _send(self, batch: list[_Pending]) -> None:
-        now = time.monotonic()
+        now = _clock.now()
         batch = [each for each in batch if not each.result.done() and each.deadline > now]
         if not batch:
             return

@@ -6,6 +6,7 @@ socket is closed.
 """
 
 import asyncio
+import contextlib
 import itertools
 import os
 import pickle
@@ -13,6 +14,7 @@ import signal
 import socket
 import subprocess
 import sys
+import weakref
 from collections.abc import Coroutine
 from typing import Any
 
@@ -92,6 +94,12 @@ class _Relay:
             self._writer.write(_frame(number, target, method, arguments))
         return number
 
+    def close_soon(self, channel: int) -> None:
+        """Any thread may call this, also after a further fork or the end of the event loop."""
+        if self.owner.here:
+            with contextlib.suppress(RuntimeError):
+                self.task.get_loop().call_soon_threadsafe(self.send, channel, "close")
+
     async def ask(self, target: int, method: str, *arguments: object, timeout: float | None = None) -> Any:
         if self.task.done():
             raise self._ended()
@@ -164,6 +172,9 @@ class RelayedChannel(Channel):
             _relays[loop].task.add_done_callback(lambda _: _relays.pop(loop))
         self._relay = _relays[loop]
         self._number = self._relay.send(0, "Channel", endpoint, pem)
+        # A program may drop a client without closing it.
+        self._on_drop = weakref.finalize(self, self._relay.close_soon, self._number)
+        self._on_drop.atexit = False
 
     async def connect(self, timeout: float) -> bool:
         return bool(await self._relay.ask(self._number, "connect", timeout, timeout=timeout))
@@ -173,6 +184,12 @@ class RelayedChannel(Channel):
 
     async def is_transferring(self) -> bool:
         return await self._holds("is_transferring", _TRANSFER_CHECK_TIMEOUT)
+
+    async def silence(self) -> float:
+        try:
+            return float(await self._relay.ask(self._number, "silence", timeout=_TRANSFER_CHECK_TIMEOUT))
+        except StatusError:
+            return 0
 
     async def _holds(self, predicate: str, timeout: float) -> bool:
         try:
@@ -187,6 +204,7 @@ class RelayedChannel(Channel):
         return _RelayedCall(self._relay, self._relay.send(self._number, "stream", path, request, metadata))
 
     async def close(self) -> None:
+        self._on_drop.detach()
         self._relay.send(self._number, "close")
 
 

@@ -61,6 +61,12 @@ class Routes:
             shards[shard.last_slot] = route
         self._shards, self._last_slots = shards, sorted(shards)
 
+    def close(self) -> None:
+        """Ends the sessions with all nodes, and forgets the nodes, which refer back to this object."""
+        for node in self._nodes.values():
+            node.close()
+        self._nodes, self._shards, self._last_slots = {}, {}, []
+
     def _replace_nodes(self, routes: kv_pb2.Routes) -> None:
         named = zip(routes.nodes[:_MAX_NODES], routes.identities, strict=False)
         nodes = {address: node for address, identity in named if (node := self._node_at(address, identity))}

@@ -2,9 +2,9 @@
 
 import asyncio
 import contextlib
-import time
 from collections.abc import AsyncGenerator, AsyncIterator
 
+from . import _clock
 from ._connection import Connection, Rpc
 from ._encoding import Duration, to_millis
 from ._fork import Owner
@@ -26,17 +26,17 @@ async def scan_responses(
     budget, owner = connection.budget(timeout), Owner()
     # A node that is cut off from the others must leave time for another.
     request.message_timeout_ms = to_millis(min(budget / 2, _MAX_MESSAGE_TIMEOUT))
-    deadline, backoff = time.monotonic() + budget, pauses(len(connection.endpoints))
+    deadline, backoff = _clock.now() + budget, pauses(len(connection.endpoints))
     while True:
         node, version = connection.node, connection.credentials.version
         try:
             async with _open(connection, node, request, deadline, owner) as stream:
-                while (response := await stream.read(deadline - time.monotonic())) is not None:
+                while (response := await stream.read(deadline - _clock.now())) is not None:
                     yield response
                     owner.check()
                     if response.entries:
                         request.after = response.entries[-1].key
-                        deadline, backoff = time.monotonic() + budget, pauses(len(connection.endpoints))
+                        deadline, backoff = _clock.now() + budget, pauses(len(connection.endpoints))
             return
         except TroupeError as error:
             owner.check()
@@ -52,7 +52,7 @@ async def scan_responses(
                 ) from None
             pause = next(backoff)
             # A later attempt would only replace this error by a timeout.
-            if time.monotonic() + pause >= deadline - min(budget / 5, 0.5):
+            if _clock.now() + pause >= deadline - min(budget / 5, 0.5):
                 raise
         await asyncio.sleep(pause)
 
@@ -61,7 +61,7 @@ async def scan_responses(
 async def _open(
     connection: Connection, node: int, request: kv_pb2.ScanRequest, deadline: float, owner: Owner
 ) -> AsyncIterator[Stream[kv_pb2.ScanResponse]]:
-    link = await connection.channel(node, deadline - time.monotonic())
+    link = await connection.channel(node, deadline - _clock.now())
     stream = None
     try:
         stream = Stream(link.channel, _SCAN, request, with_traceparent(connection.credentials.metadata))

@@ -8,10 +8,10 @@ import contextlib
 import dataclasses
 import itertools
 import math
-import time
 from collections.abc import Callable
 from typing import Any, Self
 
+from . import _clock
 from ._binding import BoundChannel
 from ._channel import Metadata, StatusError
 from ._connection import reaches_majority
@@ -104,8 +104,8 @@ class StreamedCall:
     async def wait(self, until: float) -> bool:
         """Returns whether the attempt has ended by this time of the monotonic clock."""
         if self.outcome is None:
-            await self._sleep(until - time.monotonic())
-        if self.outcome is None and time.monotonic() > until + _MAX_LAG:
+            await self._sleep(until - _clock.now())
+        if self.outcome is None and _clock.now() > until + _MAX_LAG:
             await self._sleep(_CATCH_UP_TIME)
         return self.outcome is not None
 
@@ -148,7 +148,7 @@ class Session:
         self._cancelled: list[int] = []
         self._ping_is_due = False
         self._has_work = asyncio.Event()
-        self._last_request = time.monotonic()
+        self._last_request = _clock.now()
         # The handshake does not count, because a node that is cut off from its cluster answers that too.
         self.last_response = -math.inf
         self._expects_response = False
@@ -183,7 +183,7 @@ class Session:
 
     def has_slow_call(self) -> bool:
         oldest = next(iter(self._in_flight.values()), None)
-        return oldest is not None and time.monotonic() - oldest.sent_at >= _SLOW_CALL_TIME
+        return oldest is not None and _clock.now() - oldest.sent_at >= _SLOW_CALL_TIME
 
     def has_get_before(self, call: StreamedCall) -> bool:
         oldest_get = next((each for each in self._in_flight.values() if each.window is self._reads), call)
@@ -259,7 +259,7 @@ class Session:
                     call.end(_outcome_of(answer, call.kind))
                     del self._in_flight[call.id]
                     call.window.free += 1
-            self.last_response, self._expects_response = time.monotonic(), bool(self._in_flight)
+            self.last_response, self._expects_response = _clock.now(), bool(self._in_flight)
             if self._can_send():
                 self._has_work.set()
 
@@ -293,7 +293,7 @@ class Session:
         return message
 
     def _add_calls(self, message: kv_pb2.SessionRequest, window: _Window, count: int) -> None:
-        now, wall_time = time.monotonic(), time.time()
+        now, wall_time = _clock.now(), _clock.wall()
         size = 0
         for call in list(itertools.islice(window.queued.values(), count)):
             if now >= call.deadline or wall_time > call.send_before:
@@ -309,10 +309,7 @@ class Session:
                 break
 
     async def _supervise(self) -> None:
-        """Ends an idle session, so that a client which its program has dropped leaves nothing behind.
-
-        It also ends a silent one. The channel cannot see that a node is frozen if a proxy answers its pings.
-        """
+        """Ends an idle or silent session. The channel cannot see that a node is frozen if a proxy answers its pings."""
         silent = 0
         while not self._is_unused():
             before = self.last_response
@@ -337,7 +334,7 @@ class Session:
         raise StatusError(Code.UNAVAILABLE, "a large value has held up the other answers")
 
     def _may_be_blocked(self) -> bool:
-        is_stalled = self.has_slow_call() and time.monotonic() - self.last_response >= _SLOW_CALL_TIME
+        is_stalled = self.has_slow_call() and _clock.now() - self.last_response >= _SLOW_CALL_TIME
         calls = self._in_flight.values()
         return is_stalled and len(calls) > 1 and any(call.window is self._reads for call in calls)
 
@@ -357,4 +354,4 @@ class Session:
     def _is_unused(self) -> bool:
         if self._reads.queued or self._writes.queued or self._in_flight:
             return False
-        return not self.takes_calls or time.monotonic() > self._last_request + _MAX_IDLE_TIME
+        return not self.takes_calls or _clock.now() > self._last_request + _MAX_IDLE_TIME

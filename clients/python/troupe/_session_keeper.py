@@ -5,9 +5,9 @@ import contextlib
 import functools
 import logging
 import math
-import time
 from collections.abc import Callable
 
+from . import _clock
 from ._binding import BoundChannel
 from ._channel import StatusError
 from ._connection import Connection
@@ -53,11 +53,12 @@ class SessionKeeper:
         self.expected: kv_pb2.Routes.Identity | None = None
         self._connection = connection
         self._connect = connect
-        self._on_routes = functools.partial(on_routes, self)
+        self._on_routes = on_routes
         self._ends_if_blocked = ends_if_blocked
         # The session for new calls, and all open ones. The others only finish their calls.
         self._session: Session | None = None
         self._sessions: set[Session] = set()
+        self._tasks: set[asyncio.Task[None]] = set()
         # The version of the credentials, and the ID of the cluster, for which the session was opened.
         self._opened_for = (0, "")
         # Exists while a session is being opened. Its result is None, or the reason for the failure.
@@ -86,9 +87,11 @@ class SessionKeeper:
             if not session.has_slow_call() or len(self._sessions) >= _MAX_SESSIONS:
                 return session
             self.retire()
-        if self._opening is None and time.monotonic() >= self._next_opening:
+        if self._opening is None and _clock.now() >= self._next_opening:
             opening = asyncio.get_running_loop().create_future()
             task = self._connection.spawn(self._keep(opening))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
             task.add_done_callback(lambda _: self._end_opening(opening, StatusError(Code.CANCELLED, "it was closed")))
             self._opening = opening
         return None
@@ -107,11 +110,16 @@ class SessionKeeper:
             self._session.retire()
             self._session = None
 
+    def close(self) -> None:
+        """Ends its sessions without waiting for their calls."""
+        for task in self._tasks:
+            task.cancel()
+
     def suspend(self) -> None:
         """The node gets no calls for a while, and then only after a new handshake."""
         if self._session:
             self.retire()
-            self._next_opening = time.monotonic() + _FIRST_PAUSE
+            self._next_opening = _clock.now() + _FIRST_PAUSE
 
     async def _keep(self, opening: asyncio.Future[StatusError | None]) -> None:
         """Lasts as long as one session."""
@@ -131,8 +139,8 @@ class SessionKeeper:
             self._session, self._opened_for = session, (version, cluster or binding.last_answer(self.address))
             self._sessions.add(session)
             self._end_opening(opening, None)
-            self._on_routes(routes)
-            await session.run(self._on_routes, self._ends_if_blocked)
+            self._on_routes(self, routes)
+            await session.run(functools.partial(self._on_routes, self), self._ends_if_blocked)
         except StatusError as status:
             reason = f"the stream to {self.address} failed: {status.message}"
             raise StatusError(status.code, reason) from None
@@ -163,6 +171,6 @@ class SessionKeeper:
         opening.set_result(failure)
         self._opening = None
         self._pause = min(max(2 * self._pause, _FIRST_PAUSE), _MAX_PAUSE) if failure else 0.0
-        self._next_opening = time.monotonic() + self._pause
+        self._next_opening = _clock.now() + self._pause
         if failure:
             log.debug("no stream for key requests to %s: %s", self.address, failure.message)

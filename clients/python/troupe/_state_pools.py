@@ -7,6 +7,7 @@ from typing import Any
 
 from ._connection import Connection, Rpc
 from ._encoding import INTEGERS_OF_64_BITS, Duration, to_json, to_text
+from ._paging import Items, Pages, fetch_pages
 from ._proto import state_pools_pb2 as pb
 from ._retry import Retry
 from ._streams import AsyncFeed, Stream, start
@@ -101,15 +102,17 @@ class AsyncStatePool:
         """Raises OutOfRangeError if the value exceeds 2 MiB."""
         return _state(await self._connection.call(_GET, pb.GetStateRequest(pool=self._name, path=_keys(path)), timeout))
 
-    async def keys(self, path: Path = "", *, timeout: Duration | None = None) -> AsyncIterator[str]:
+    def keys(self, path: Path = "", *, timeout: Duration | None = None) -> AsyncIterator[str]:
         """Yields the keys of the object at `path`, whatever its size. A missing path has none.
 
         It is not a snapshot, but a key that exists throughout comes once. `timeout` applies to each page.
         """
-        request = pb.ListStateKeysRequest(pool=self._name, path=_keys(path))
-        async for page in self._connection.pages(_KEYS, request, timeout):
-            for key in page.keys:
-                yield key
+
+        def start() -> Pages[str]:
+            request = pb.ListStateKeysRequest(pool=self._name, path=_keys(path))
+            return fetch_pages(self._connection, _KEYS, request, timeout, lambda page: page.keys)
+
+        return Items(start)
 
     async def update(
         self,

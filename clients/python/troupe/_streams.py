@@ -5,10 +5,10 @@ import collections
 import contextlib
 import contextvars
 import logging
-import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any, Generic, Self, TypeVar
 
+from . import _clock
 from ._binding import BoundChannel
 from ._channel import Metadata, StatusError
 from ._connection import Connection, Rpc
@@ -81,9 +81,9 @@ class Stream(Generic[R]):
 
     async def establish(self, timeout: float) -> None:
         """Waits for the first response that is not a heartbeat."""
-        deadline = time.monotonic() + timeout
+        deadline = _clock.now() + timeout
         while self._first is None:
-            response: Any = await self._read_unless_silent(deadline - time.monotonic())
+            response: Any = await self._read_unless_silent(deadline - _clock.now())
             if response is None:
                 raise UnavailableError("the node ended the stream before it was established")
             if response.ByteSize():
@@ -195,7 +195,7 @@ class AsyncService(Background):
         self._draining: set[Stream[Any]] = set()
         self._established = asyncio.Event()
         self._stopping = False
-        deadline = time.monotonic() + connection.budget(timeout)
+        deadline = _clock.now() + connection.budget(timeout)
         super().__init__(connection, lambda: self._run(deadline))
         self._task.add_done_callback(lambda _: self._established.set())
 
@@ -278,7 +278,7 @@ class AsyncService(Background):
         level = logging.WARNING if hasattr(self._request, "open") else logging.INFO
         while not self._stopping:
             node = connection.node
-            began = time.monotonic()
+            began = _clock.now()
             version = connection.credentials.version
             endpoint, connected = connection.endpoints[node], False
             limit = began + _MAX_REOPENING_TIME if self._established.is_set() else deadline
@@ -296,12 +296,12 @@ class AsyncService(Background):
                 failure = error
             if self._stopping:
                 return
-            if time.monotonic() - began > _STABLE_AFTER:
+            if _clock.now() - began > _STABLE_AFTER:
                 backoff = pauses(len(connection.endpoints))
             pause, running = next(backoff), self._established.is_set()
             transient = failure is None or (isinstance(failure, TroupeError) and failure.code in REOPEN_AFTER)
             renewed = failure is not None and connection.has_new_credentials(failure, version)
-            if not (transient or renewed) or (not running and time.monotonic() + pause >= deadline):
+            if not (transient or renewed) or (not running and _clock.now() + pause >= deadline):
                 log.log(logging.WARNING if running else logging.INFO, "%s has failed: %r", self._name, failure)
                 self._error = failure
                 return
@@ -323,7 +323,7 @@ class AsyncService(Background):
                 pause = _RENEWAL_CHECK
                 continue
             try:
-                serving, pause = await self._open(node, time.monotonic() + _OPENING_TIME), _RENEWAL_CHECK
+                serving, pause = await self._open(node, _clock.now() + _OPENING_TIME), _RENEWAL_CHECK
                 log.info("%s has moved to the new credentials", self._name)
             except TroupeError as error:
                 level = logging.WARNING if pause == _RENEWAL_CHECK else logging.INFO
@@ -349,13 +349,13 @@ class AsyncService(Background):
 
     async def _serve(self, node: int, deadline: float, opened: asyncio.Future[None]) -> None:
         credentials = self._connection.credentials
-        link = await self._connection.channel(node, deadline - time.monotonic())
+        link = await self._connection.channel(node, deadline - _clock.now())
         # The files may have changed while it was connecting.
         identity = credentials.identity if link.pem == credentials.pem else None
         try:
             self._prepare()
             with contextlib.closing(Stream(link.channel, self._rpc, self._request, credentials.metadata)) as stream:
-                opening = stream.establish(deadline - time.monotonic())
+                opening = stream.establish(deadline - _clock.now())
                 await self._connection.while_serving(node, _OPENING_TIME / 3, opening)
                 with self._as_newest(stream):
                     self._identity = identity

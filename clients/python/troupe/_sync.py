@@ -5,8 +5,8 @@ import copy
 import functools
 import inspect
 import math
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator, Sequence
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, cast
 
 from ._actors import AsyncActor
 from ._client import AsyncClient
@@ -16,6 +16,7 @@ from ._encoding import Data, Duration, to_seconds
 from ._kv import AsyncWatch, Changes
 from ._loop import check_thread, run
 from ._management import ActorStatus, S
+from ._paging import Items, Pages
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message
 from ._state_pools import AsyncStatePool
 from ._streams import AsyncFeed, AsyncService
@@ -72,28 +73,28 @@ def _feeding(
 def _iterating(
     method: Callable[Concatenate[A, P], AsyncIterator[T]], *, closing: bool = False
 ) -> Callable[Concatenate[_Facade[Any], P], Iterator[T]]:
-    """With `closing`, leaving the loop waits for the generator's cleanup, which otherwise runs in the background."""
+    """`method` returns Items. With `closing`, leaving the loop waits for their cleanup, which otherwise runs later."""
 
-    async def close(items: Any) -> None:
-        await items.aclose()
+    async def close(pages: Pages[T]) -> None:
+        await pages.aclose()
 
-    async def step(items: AsyncIterator[T]) -> T | None:
-        return await anext(items, None)
+    async def next_page(pages: Pages[T]) -> Iterable[T] | None:
+        return await anext(pages, None)
 
     timed = "timeout" in inspect.signature(method).parameters
 
     @functools.wraps(method)
     def call(self: _Facade[Any], /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
-        items = method(self.aio, *args, **kwargs)
+        pages = cast(Items[T], method(self.aio, *args, **kwargs)).pages
         limit = _time_limit(self.aio, kwargs) if timed else math.inf
         try:
-            while (item := run(step(items), limit)) is not None:
-                yield item
+            while (page := run(next_page(pages), limit)) is not None:
+                yield from page
         except GeneratorExit:
             if closing:
                 # The garbage collector may get here on the event loop's thread, or while the interpreter exits.
                 with contextlib.suppress(RuntimeError, TroupeError):
-                    run(close(items), _time_limit(self.aio, {}))
+                    run(close(pages), _time_limit(self.aio, {}))
             raise
 
     return call

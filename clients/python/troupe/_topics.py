@@ -5,12 +5,13 @@ import contextlib
 import dataclasses
 import datetime
 import math
-import time
-from collections.abc import AsyncGenerator, Iterable
+from collections.abc import AsyncGenerator, Iterable, Iterator
 
+from . import _clock
 from ._appender import Appender
 from ._connection import Connection, Rpc, time_left
 from ._encoding import Data, Duration, to_bytes, to_millis, to_seconds, to_text, to_time
+from ._paging import Items, Pages
 from ._proto import durable_topics_pb2 as pb
 from ._pubsub import Gap
 from ._retry import Retry
@@ -129,6 +130,14 @@ class _Progress:
     async def begin(self) -> None:
         await _flush_loops(self._connection, self._topic, self._consumer)
         self._connection.consumer_flushes[self._flush] = self._topic, self._consumer
+
+    def hand_out(self, batch: pb.FetchResponse) -> Iterator[Record | Gap]:
+        """A record counts as handled once the next one is taken. The blocking client does that in its own thread."""
+        if batch.skipped:
+            yield Gap(batch.skipped)
+        for message in batch.messages:
+            self.position = message.sequence
+            yield _record(message)
 
     def end(self) -> asyncio.Task[None] | None:
         """Starts the last commit, unless the client is closed or this is the child of a fork."""
@@ -306,20 +315,21 @@ class AsyncTopic:
 
     async def _before_deletion(self, consumer: str | None, timeout: Duration | None) -> float:
         """A loop's late commit would create its consumer again. Returns what is left of the timeout."""
-        deadline = time.monotonic() + self._connection.budget(timeout)
+        deadline = _clock.now() + self._connection.budget(timeout)
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(_flush_loops(self._connection, self._name, consumer), time_left(deadline))
         return time_left(deadline)
 
-    async def consume(
-        self, consumer: str, *, filter: str = "", max_messages: int = 0
-    ) -> AsyncGenerator[Record | Gap, None]:
+    def consume(self, consumer: str, *, filter: str = "", max_messages: int = 0) -> AsyncGenerator[Record | Gap, None]:
         """Yields each record at least once, through any outage. It commits after each batch, and when it is left.
 
         A record counts as handled once the loop asks for the next. Python does not tell a `break` from an exception,
         so the record at which the loop is left comes again. If another client moves the cursor, the loop continues
         there after the current batch.
         """
+        return Items(lambda: self._consume_batches(consumer, filter, max_messages))
+
+    async def _consume_batches(self, consumer: str, filter: str, max_messages: int) -> Pages[Record | Gap]:
         # The first fetch does not wait, because a rewind can only end one that knows the cursor.
         fetch = pb.FetchRequest(topic=self._name, consumer=consumer, filter=filter, max_messages=max_messages)
         progress = _Progress(self._connection, self._name, consumer)
@@ -328,11 +338,7 @@ class AsyncTopic:
             while True:
                 batch = await self._next_batch(fetch, progress)
                 fetch.wait_ms = round(_CONSUMER_POLL * 1000)
-                if batch.skipped:
-                    yield Gap(batch.skipped)
-                for message in batch.messages:
-                    progress.position = message.sequence
-                    yield _record(message)
+                yield progress.hand_out(batch)
                 progress.position = batch.next
         except BaseException as cause:
             # A cancellation does not wait for the commit.

@@ -3,12 +3,13 @@
 import dataclasses
 import datetime
 import json
-from collections.abc import AsyncIterator
+from collections.abc import Iterator
 from typing import Any, Generic, Literal, cast, get_args
 
 from ._connection import Connection, Rpc
 from ._encoding import Duration, to_millis, to_time
 from ._management import S
+from ._paging import Pages, fetch_pages, itemized
 from ._proto import virtual_pb2 as pb
 from ._run_entries import error_from, label_of
 from ._run_messages import workflow_name
@@ -80,23 +81,27 @@ class RunSummary:
     progress: Any
 
 
-async def list_runs(
+def _summaries(page: pb.ListRunsResponse) -> Iterator[RunSummary]:
+    for run in page.runs:
+        yield RunSummary(
+            id=run.actor.partition(":")[2],
+            status=_status_of(run),
+            started=_time(run.started_ms),
+            ended=_time(run.ended_ms),
+            error=_error_of(run),
+            last_error=run.stuck_error,
+            progress=_value(run.progress_json),
+        )
+
+
+@itemized
+def list_runs(
     connection: Connection, workflow: str, status: Status | None, timeout: Duration | None
-) -> AsyncIterator[RunSummary]:
+) -> Pages[RunSummary]:
     if status is not None and status not in get_args(Status):
         raise InvalidArgumentError(f"status must be one of {', '.join(get_args(Status))}, not {status!r:.40}")
     request = pb.ListRunsRequest(type=workflow_name(workflow), statuses=[status.upper()] if status else [])
-    async for page in connection.pages(_LIST_RUNS, request, timeout):
-        for run in page.runs:
-            yield RunSummary(
-                id=run.actor.partition(":")[2],
-                status=_status_of(run),
-                started=_time(run.started_ms),
-                ended=_time(run.ended_ms),
-                error=_error_of(run),
-                last_error=run.stuck_error,
-                progress=_value(run.progress_json),
-            )
+    return fetch_pages(connection, _LIST_RUNS, request, timeout, _summaries)
 
 
 async def get_run(connection: Connection, actor: str, wait: float, timeout: Duration | None) -> pb.GetRunResponse:

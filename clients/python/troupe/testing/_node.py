@@ -12,6 +12,7 @@ import time
 from collections.abc import Sequence
 from typing import Self
 
+from .. import _clock
 from .._encoding import Duration
 from .._fork import Owner
 from ._durations import to_seconds
@@ -75,13 +76,13 @@ class Node:
                 self._watchdog.communicate(b"\n", timeout=30)
 
     def _await_ready(self, program: str, timeout: float) -> str:
-        deadline = time.monotonic() + timeout
+        deadline = _clock.now() + timeout
         while True:
             log = self.log()
             if (address := re.search(r"^ +gRPC +(\S+)", log, re.MULTILINE)) and "ready" in log.splitlines():
                 return address[1]
             if re.search(r"^exited with ", log, re.MULTILINE) or self._watchdog.poll() is not None:
                 raise RuntimeError(f"{program} has ended before it was ready:\n{log[-4000:]}")
-            if time.monotonic() > deadline:
+            if _clock.now() > deadline:
                 raise TimeoutError(f"{program} is not ready after {timeout:g} s:\n{log[-4000:]}")
             time.sleep(0.01)

@@ -1,9 +1,9 @@
 """Follows the Host streams of a NodeKit, to learn what the actors have sent and what is still to happen."""
 
 import contextlib
-import time
 from collections.abc import AsyncIterator
 
+from .. import _clock
 from .._host import HostStream
 from .._proto import host_pb2 as pb
 from ..errors import TroupeError
@@ -32,13 +32,13 @@ class Traffic:
         self._tells: list[tuple[str, str, str, float]] = []
 
     def busy(self) -> bool:
-        self._tells = [each for each in self._tells if each[3] > time.monotonic()]
+        self._tells = [each for each in self._tells if each[3] > _clock.now()]
         return bool(self._tells) or any(tap.busy() for tap in self.taps)
 
     def expect_tell(self, actor: str, method: str, argument: str) -> None:
         declared = self.hosted.get(type_of(actor))
         if declared and any(each.name == method for each in declared.methods):
-            self._tells.append((actor, method, argument, time.monotonic() + _MAX_DELAY))
+            self._tells.append((actor, method, argument, _clock.now() + _MAX_DELAY))
             self.involved.add(actor)
 
     def forget_tell(self, actor: str, method: str, argument: str) -> None:
@@ -103,7 +103,7 @@ class Tap:
         self._leaving: dict[int, float] = {}
 
     def busy(self) -> bool:
-        return bool(self._running) or any(until > time.monotonic() for until in self._leaving.values())
+        return bool(self._running) or any(until > _clock.now() for until in self._leaving.values())
 
     async def __aiter__(self) -> AsyncIterator[pb.HostResponse]:
         async for response in self._stream:
@@ -123,5 +123,5 @@ class Tap:
                 for outcome in result.turns:
                     accepted = self._traffic.on_result(invocation.actor, turns.pop(0), outcome)
                     if accepted and (outcome.passivate or outcome.deletes_actor):
-                        self._leaving[invocation.instance] = time.monotonic() + _MAX_DELAY
+                        self._leaving[invocation.instance] = _clock.now() + _MAX_DELAY
         self._stream.send(request)

@@ -96,7 +96,7 @@ backup:
       memory: 512Mi
 
 cli:
-  # A restore needs about as much ephemeral storage as the data has.
+  # A restore needs ephemeral storage for up to three times the uncompressed data.
   resources:
     requests:
       cpu: 10m

@@ -182,7 +182,7 @@ class TakeoverTest(ChartTest):
         self.assert_no_write_has_failed()
 
         # Helm must be able to remove fields that kubectl had set.
-        self.shell(blocks("Recover")[1].splitlines()[0])
+        self.shell(blocks("Recover")[1].splitlines()[0].removesuffix("&&"))
         self.assertNotIn("Probe", self.shell("kubectl get -n troupe statefulset/troupe -o jsonpath={.spec}"))
 
 
@@ -237,6 +237,8 @@ class ScaleTest(ChartTest):
         self.edit_values({"replicas": 3})
         self.assertNotEqual(self.attempt(UPGRADE).returncode, 0)
         self.assertIn("troupe decommission troupe-4", self.shell("kubectl logs -n troupe job/troupe-check"))
+        self.assertNotEqual(self.attempt("helm rollback troupe 1 -n troupe").returncode, 0)
+        self.assertIn("troupe decommission troupe-4", self.shell("kubectl logs -n troupe job/troupe-rollback"))
         self.assert_all_ready(5)
 
         self.shell(shrink)
@@ -292,7 +294,7 @@ class RestoreTest(ChartTest):
 
     def test_the_manual_leads_from_a_deleted_namespace_to_the_newest_point(self) -> None:
         secret, enable = blocks("Back up")
-        remove, install, restore, admit = blocks("Restore")
+        name, remove, install, restore, admit = blocks("Restore")
         self.install()
         secret = self.start_s3() + secret
         self.add_data()
@@ -309,7 +311,9 @@ class RestoreTest(ChartTest):
         late = {f"late-{name}": endpoints for name, endpoints in ENDPOINTS.items()}
         self.create_clients("late", late)
         wait_until("the new clients have tried to write", lambda: all(map(self.writes, late)))
-        self.shell(restore)
+        self.assertNotEqual(self.attempt(admit).returncode, 0)
+        self.assertIn("the cluster has no keys", self.shell("kubectl logs -n troupe job/troupe-check"))
+        self.shell(name + restore)
         self.assertEqual([write for write in self.writes(*late) if not write["error"]], [])
 
         # A point's time is when its snapshot returned, so a write just before that time may be missing.
@@ -327,7 +331,10 @@ class RestoreTest(ChartTest):
         self.assert_has(set(stored))
         wait_until("the restored cluster has a point of its own", self.point_times)
 
-        self.shell(remove)
+        self.assertNotEqual(self.attempt("helm rollback troupe 1 -n troupe").returncode, 0)
+        self.assertIn("has mode=restore", self.shell("kubectl logs -n troupe job/troupe-rollback"))
+
+        self.shell(f"backup={self.values['backup']['destination']}\n" + remove)
         self.assertEqual(self.shell("kubectl get -n troupe pvc,statefulsets,deployments -o name"), "")
 
 
@@ -360,6 +367,16 @@ class TrialTest(ChartTest):
         self.install(machines=1, **yaml.safe_load((CHECKOUT / "deploy/helm/troupe/values-trial.yaml").read_text()))
         self.start_clients()
         self.assert_no_write_has_failed()
+
+        # These checks look at the objects that exist.
+        render = "deploy/helm/troupe -n troupe -f troupe.yaml --dry-run=server"
+        self.assertIn("which no client trusts", self.attempt(
+            f"helm upgrade troupe {render} --set tls.certManager=true,tls.existingSecret=").stderr)
+        self.shell("helm uninstall troupe -n troupe --wait")
+        self.shell("kubectl create -n troupe -f -", json.dumps({
+            "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data-troupe-3"},
+            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}))
+        self.assertIn("leaves out the volume data-troupe-3", self.attempt(f"helm install troupe {render}").stderr)
 
 
 if __name__ == "__main__":

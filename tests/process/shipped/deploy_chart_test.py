@@ -43,7 +43,8 @@ class ValuesTest(unittest.TestCase):
             backup.destination=rclone:s3 backup.every=10 backup.keep=0d backup.existingSecret=A_B
             backup.serviceAccountName=A_B backup.resources.limits.memory=much cli.resources.limits.memory=much
             podMonitor.enabled=1 podMonitor.labels.a=1 prometheusRule.enabled=1 networkPolicy.enabled=1
-            networkPolicy.clients={all} networkPolicy.metrics={all}
+            image.tag=0.7.0 resources.limits.memory=512m backup.destination=rclone:s3:acme/troupe
+            backup.destination=rclone::local:/tmp/points networkPolicy.clients={all} networkPolicy.metrics={all}
         """.split():
             with self.subTest(setting):
                 self.assert_refused(template(REQUIRED, f"--set={setting}"), setting.partition("=")[0])
@@ -53,6 +54,8 @@ class ValuesTest(unittest.TestCase):
             ("extraEnv", {"extraEnv": [{"name": "TROUPE_TLS_CA", "value": "/ca.crt"}]}),
             ("extraEnv", {"extraEnv": [{"name": "TROUPE_TLS_MODE", "value": "off"}]}),
             ("extraEnv", {"extraEnv": [{"name": "TROUPE_THREADS", "value": 2}]}),
+            ("backup.destination", {"backup": {"destination": "rclone::s3,secret_access_key=a:acme"}}),
+            ("'memroy'", {"resources": {"limits": {"memroy": "1Gi"}}}),
             ("podLabels", {"podLabels": {"app.kubernetes.io/name": "mine"}}),
             ("networkPolicy.metrics", {"networkPolicy": {"enabled": True}, "podMonitor": {"enabled": True}}),
         ]:
@@ -109,7 +112,7 @@ class ObjectsTest(unittest.TestCase):
     def test_only_the_mode_serve_has_a_backup_and_ports_for_clients(self) -> None:
         for mode in "serve", "restore", "maintenance":
             with self.subTest(mode):
-                objects = render(REQUIRED | BACKUP | {"mode": mode})
+                objects = render(REQUIRED | BACKUP | {"mode": mode}, "--is-upgrade")
                 node = container(objects["StatefulSet/troupe"])
                 targets = {port["targetPort"] for port in objects["Service/troupe"]["spec"]["ports"]}
                 self.assertEqual(targets & {port["name"] for port in node.get("ports", [])},
@@ -151,9 +154,9 @@ class ObjectsTest(unittest.TestCase):
 
 
 class UpgradeCheckTest(unittest.TestCase):
-    def check(self, replicas: int, status: int, **members: str) -> subprocess.CompletedProcess:
+    def check(self, replicas: int, status: int, job: str = "check", **members: str) -> subprocess.CompletedProcess:
         """Runs the Job's command with a stand-in for the CLI."""
-        command = container(render(REQUIRED | {"replicas": replicas})["Job/troupe-check"])["command"]
+        command = container(render(REQUIRED | {"replicas": replicas}, "--is-upgrade")[f"Job/troupe-{job}"])["command"]
         listing = "".join(f"{name.replace('_', '-')}\t{state}\t-\t1\t5 s\n" for name, state in members.items())
         with tempfile.TemporaryDirectory() as directory:
             cli = Path(directory, "troupe")
@@ -165,6 +168,13 @@ class UpgradeCheckTest(unittest.TestCase):
         done = self.check(3, 6)
         self.assertEqual(done.returncode, 1)
         self.assertIn("--no-hooks", done.stderr)
+
+    def test_a_rollback_needs_no_healthy_cluster_but_removes_no_member(self) -> None:
+        self.assertEqual(self.check(3, 6, "rollback", troupe_2="alive").returncode, 0)
+        self.assertIn("decommission troupe-3", self.check(3, 6, "rollback", troupe_3="alive").stderr)
+
+    def test_a_tool_that_only_renders_the_chart_gets_no_job_that_waits_for_pods(self) -> None:
+        self.assertNotIn("Job/troupe-check", render(REQUIRED))
 
     def test_only_pods_that_have_left_may_be_removed(self) -> None:
         members = {"troupe_2": "alive", "troupe_10": "alive", "troupe_11": "left", "worker_12": "alive"}

@@ -95,7 +95,7 @@ class ManifestsTest(sandbox.SandboxTest):
             self.assertEqual(rejected.returncode, 1)
             self.assertIn(error, rejected.stderr)
         run(*create, stdin=pod)
-        objects = render(everything)
+        objects = render(everything, "--is-upgrade")
         for name in "Deployment/troupe-cli", "Deployment/troupe-backup", "Job/troupe-check":
             template = objects[name]["spec"]["template"]
             template["metadata"]["name"] = objects[name]["metadata"]["name"]
@@ -205,7 +205,7 @@ class ManifestsTest(sandbox.SandboxTest):
                 self.assertEqual(Path(build["context"]).exists(), not name)
 
     def test_the_chart_and_the_dockerfile_give_each_image_its_registry(self) -> None:
-        objects = render({**REQUIRED, "backup": {"destination": "rclone:s3:acme/troupe"}})
+        objects = render({**REQUIRED, "backup": {"destination": "rclone:s3:acme/troupe", "existingSecret": "storage"}})
         images = re.findall(r"(?m)^[ -]*image: ([^:\s]+)", yaml.safe_dump(objects))
         self.assertEqual(images, ["registry.example.com/troupe"] * 4)
 

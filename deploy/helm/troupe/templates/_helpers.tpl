@@ -28,7 +28,12 @@ labels:
   {{- with $values.podLabels }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
-{{- with $values.podAnnotations }}
+{{- $annotations := deepCopy $values.podAnnotations }}
+{{- if index . 1 }}
+{{- /* An autoscaler would otherwise keep the machine of a pod with an emptyDir. */}}
+{{- $_ := set $annotations "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "scratch" }}
+{{- end }}
+{{- with $annotations }}
 annotations:
   {{- toYaml . | nindent 2 }}
 {{- end }}

@@ -9,6 +9,22 @@
 {{- fail (printf "image.repository is %q, but must be the image's full name with its registry and without a tag, such as registry.example.com/troupe" .Values.image.repository) }}
 {{- end }}
 
+{{- if regexMatch "^v?0\\.[0-7]\\." (toString .Values.image.tag) }}
+{{- fail (printf "image.tag is %s, but the chart needs release 0.8 or later" .Values.image.tag) }}
+{{- end }}
+
+{{- /* No Job checks an installation, which may take over running pods or find the volumes of an earlier release. */}}
+{{- if .Release.IsInstall }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "spec" "replicas" 0 | int }}
+{{- if gt $running (int .Values.replicas) }}
+{{- fail (printf "replicas is %v, but must be at least the %d of the running StatefulSet" .Values.replicas $running) }}
+{{- end }}
+{{- $claim := printf "data-%s-%v" .Release.Name .Values.replicas }}
+{{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim }}
+{{- fail (printf "replicas is %v, which leaves out the volume %s. Raise replicas, or delete that claim if its pod was decommissioned." .Values.replicas $claim) }}
+{{- end }}
+{{- end }}
+
 {{- with .Values.tls }}
 {{- if not (or .certManager .existingSecret) }}
 {{- fail (printf `Troupe needs certificates: set tls.certManager or tls.existingSecret.
@@ -24,11 +40,24 @@ Otherwise run these commands, and pass --set tls.existingSecret=%[1]s-tls. The s
 {{- if and .certManager (or .existingSecret .adminSecret) }}
 {{- fail "tls.certManager creates the secrets, so set neither tls.existingSecret nor tls.adminSecret with it" }}
 {{- end }}
+{{- $secret := and .certManager (lookup "v1" "Secret" $.Release.Namespace (print $.Release.Name "-tls")) }}
+{{- if and $secret (ne (dig "metadata" "annotations" "cert-manager.io/issuer-name" "" $secret) (print $.Release.Name "-ca")) }}
+{{- fail (printf "tls.certManager would replace the secret %s-tls with one from a new CA, which no client trusts. Set tls.existingSecret instead." $.Release.Name) }}
+{{- end }}
 {{- end }}
 
 {{- with .Values.backup.destination }}
 {{- if not (regexMatch "^rclone:.+:.+" .) }}
 {{- fail (printf "backup.destination is %q, but must have the form rclone:REMOTE:PATH, because a directory would be lost with its pod" .) }}
+{{- end }}
+{{- if regexMatch "^rclone::(local|memory)[,:]" . }}
+{{- fail "backup.destination is in the backup's own pod, and would be lost with that" }}
+{{- end }}
+{{- if regexMatch "^rclone:[^/]*,\\w*(secret|key|pass|token)\\w*=" . }}
+{{- fail "backup.destination has a credential, which would show in the Deployment and in logs. Put it into backup.existingSecret." }}
+{{- end }}
+{{- if not (or (hasPrefix "rclone::" .) $.Values.backup.existingSecret) }}
+{{- fail "backup.existingSecret is empty, so nothing defines the remote that backup.destination names" }}
 {{- end }}
 {{- end }}
 

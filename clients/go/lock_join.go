@@ -14,7 +14,7 @@ func (c *Client) joinWithNewLease(ctx context.Context, name string, value []byte
 	*Lease, *kvv1.AcquireLockResponse, error) {
 	j := &join{client: c, name: name, value: value, ttl: ttl}
 	lease, err := c.newLease(ctx, j.send)
-	if err != nil && (j.response != nil || classify(err).OutcomeUnknown || isOutageOrOverload(err)) {
+	if err != nil && (j.response != nil || classify(err).OutcomeUnknown) {
 		cleanUp(ctx, func() { j.leave(context.WithoutCancel(ctx)) })
 		return nil, nil, err
 	}

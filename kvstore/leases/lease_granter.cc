@@ -37,8 +37,13 @@ Random LeaseGranter::RandomFor(const kv::v1::GrantLeaseRequest& request) {
   return Random(random_.Below(kMaxLeaseId));
 }
 
+uint64_t LeaseGranter::IdFor(const kv::v1::GrantLeaseRequest& request, const std::string& key_prefix) {
+  if (key_prefix.empty()) return DrawLeaseId(RandomFor(request));
+  return NextLeaseInBucket(DrawLeaseId(RandomFor(request).Split(key_prefix)), SlotOf(key_prefix) / kSlotsPerBucket);
+}
+
 Future<GrantedLease> LeaseGranter::Grant(const kv::v1::GrantLeaseRequest& request, Duration timeout) {
-  const uint64_t lease = DrawLeaseId(RandomFor(request));
+  const uint64_t lease = IdFor(request, /*key_prefix=*/"");
   const LeaseTerms terms{request.ttl_ms(), request.owner(), table_.cluster_id()};
   // Below kFingerprintVersion, whoever repeats a request ID gets the first outcome, so only a read proves the owner.
   return Send(request, lease, OneWrite(StampedLease(lease, terms, Condition::IfAbsent())), /*seen=*/{}, timeout);
@@ -46,8 +51,7 @@ Future<GrantedLease> LeaseGranter::Grant(const kv::v1::GrantLeaseRequest& reques
 
 Future<GrantedLease> LeaseGranter::GrantWithKey(const kv::v1::GrantLeaseRequest& request, const std::string& key_prefix,
                                                 std::string value, Duration timeout) {
-  const uint64_t start = DrawLeaseId(RandomFor(request).Split(key_prefix));
-  const uint64_t lease = NextLeaseInBucket(start, SlotOf(key_prefix) / kSlotsPerBucket);
+  const uint64_t lease = IdFor(request, key_prefix);
   const LeaseTerms terms{request.ttl_ms(), request.owner(), table_.cluster_id(), key_prefix + FormatLeaseId(lease)};
   WriteKeys writes = OneWrite(StampedLease(lease, terms, Condition::IfAbsent()));
   writes.writes.push_back({.key = terms.own_key, .value = std::move(value), .lease = lease});

@@ -25,9 +25,10 @@ class LeaseGranter {
   LeaseGranter(const LeaseTable& table, Random random) : table_(table), random_(random) {}
 
   Future<GrantedLease> Grant(const kv::v1::GrantLeaseRequest& request, Duration timeout);
-  // As LeaseService::GrantWithKey.
+  // These two are as in LeaseService.
   Future<GrantedLease> GrantWithKey(const kv::v1::GrantLeaseRequest& request, const std::string& key_prefix,
                                     std::string value, Duration timeout);
+  uint64_t IdFor(const kv::v1::GrantLeaseRequest& request, const std::string& key_prefix);
 
  private:
   // The same for each retry of a request, through any node, so that the retry reaches the shard which knows it.

@@ -64,6 +64,9 @@ void LeaseReaper::Schedule(ShardId shard, const KeyRecord& row, uint64_t clock, 
   switch (name->type) {
     case LeaseRowName::Type::kLease:
       last_lease = name->lease;
+      // No expiry begins in the grace period, but a lock from before a recovery must stop passing its fence at once.
+      if (!DecodeLease(row.record.value).IsLiveFor(host_.table.cluster_id()))
+        host_.agenda.Add({ReaperJob::kCleanUp, shard, name->lease}, absl::ZeroDuration());
       return host_.agenda.Add({ReaperJob::kExpire, shard, name->lease}, UntilOverdue(row.record, clock));
     case LeaseRowName::Type::kShardRecord:
       if (name->lease != last_lease) host_.agenda.Add({ReaperJob::kCleanUp, shard, name->lease}, absl::ZeroDuration());
@@ -98,8 +101,11 @@ Task<absl::Status> LeaseReaper::Expire(ReaperJob job, Instant deadline) {
   const std::string key = LeaseRowKey(job.lease);
   const absl::StatusOr<KeyReading> row = co_await host_.table.Read(key, deadline);
   if (!row.ok() || !row->record.has_value()) co_return row.status();
-  // The grace period may have begun again during the read.
-  const Duration grace = ReaperSchedule::kGracePeriod - host_.agenda.LedFor(job.shard);
+  const StoredLease lease = DecodeLease(row->record->value);
+  // The grace period may have begun again during the read. Nobody can renew a lease from before a recovery.
+  const Duration grace = lease.IsLiveFor(host_.table.cluster_id())
+                             ? ReaperSchedule::kGracePeriod - host_.agenda.LedFor(job.shard)
+                             : absl::ZeroDuration();
   if (const Duration left = std::max(grace, UntilOverdue(*row->record, row->clock)); left > absl::ZeroDuration()) {
     host_.agenda.Add(job, left);
     co_return absl::OkStatus();
@@ -107,9 +113,8 @@ Task<absl::Status> LeaseReaper::Expire(ReaperJob job, Instant deadline) {
   const std::optional<std::string> extended = Extension(job.shard, *row->record, row->clock);
   // The version makes a renewal win. Writing locally keeps a deposed leader from ignoring its successor's grace period.
   const Condition unchanged = Condition::IfVersion(row->record->version);
-  WriteKeys change = extended.has_value()
-                         ? OneWrite(LeaseRowWrite(key, extended, unchanged))
-                         : LeaseRemoval(job.lease, DecodeLease(row->record->value).terms.own_key, unchanged);
+  WriteKeys change = extended.has_value() ? OneWrite(LeaseRowWrite(key, extended, unchanged))
+                                          : LeaseRemoval(job.lease, lease.terms.own_key, unchanged);
   change.adds_data = false;
   const absl::StatusOr<std::vector<WriteOutcome>> outcomes =
       co_await host_.table.router().WriteLocally(job.shard, std::move(change), deadline - host_.table.Now());
@@ -123,8 +128,12 @@ Task<absl::Status> LeaseReaper::Expire(ReaperJob job, Instant deadline) {
 
 Task<absl::Status> LeaseReaper::CleanUp(ReaperJob job, Instant deadline) {
   // Most leases leave nothing behind. This replica has applied the lease's end, so it can tell without a quorum.
-  const absl::StatusOr<ScanResult> records = co_await ScanOwnReplica(job.shard, ShardRecordScan(job.lease));
-  if (!records.ok() || records->entries.empty()) co_return records.status();
+  const absl::StatusOr<ScanResult> rows = co_await ScanOwnReplica(job.shard, LeaseRowScan(LeaseRowKey(job.lease)));
+  if (!rows.ok() || rows->entries.empty()) co_return rows.status();
+  if (rows->entries.front().key == LeaseRowKey(job.lease)) {  // as after a recovery
+    const absl::Status expired = co_await Expire({ReaperJob::kExpire, job.shard, job.lease}, deadline);
+    if (!expired.ok()) co_return expired;
+  }
   const absl::StatusOr<LeaseTable::LiveLease> live = co_await host_.table.Find(job.lease, "", deadline);
   if (!absl::IsNotFound(live.status())) co_return live.status();
   co_return co_await host_.cleaner.CleanUp(job.lease, deadline);

@@ -69,6 +69,10 @@ Future<GrantedLease> LeaseService::GrantWithKey(const kv::v1::GrantLeaseRequest&
   return parts_->granter.GrantWithKey(request, key_prefix, std::move(value), timeout);
 }
 
+uint64_t LeaseService::IdFor(const kv::v1::GrantLeaseRequest& request, const std::string& key_prefix) {
+  return parts_->granter.IdFor(request, key_prefix);
+}
+
 void LeaseService::KeepAlive(const kv::v1::KeepLeaseAliveRequest& request, Duration timeout,
                              Done<kv::v1::KeepLeaseAliveResponse> done) {
   parts_->Call(&leases::LeaseCalls::KeepAlive, request, timeout, std::move(done));

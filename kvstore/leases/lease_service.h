@@ -53,6 +53,9 @@ class LeaseService {
   // which has a complete {tag}, followed by the lease's ID. Needs kOwnKeyVersion.
   Future<GrantedLease> GrantWithKey(const kv::v1::GrantLeaseRequest& request, const std::string& key_prefix,
                                     std::string value, Duration timeout);
+  // The ID that the request gets from GrantWithKey, or with an empty prefix from Grant. Without a request ID it is
+  // random.
+  uint64_t IdFor(const kv::v1::GrantLeaseRequest& request, const std::string& key_prefix);
   void KeepAlive(const kv::v1::KeepLeaseAliveRequest& request, Duration timeout,
                  Done<kv::v1::KeepLeaseAliveResponse> done);
   void Revoke(const kv::v1::RevokeLeaseRequest& request, Duration timeout, Done<kv::v1::RevokeLeaseResponse> done);

@@ -362,10 +362,12 @@ TEST_F(LeaseServiceTest, AnInterruptedAttachIsSettledThoughLeadersChangeTwiceAMi
 
 TEST_F(LeaseServiceTest, RecoveryEndsLeasesEvenIfTheirHomeHasLostThem) {
   const uint64_t kept = 77, lost = 78;
+  const std::string own_key = LeaseRowKey(kept) + "own";  // with the row's tag, and so in its bucket
   Plant({.key = LeaseRowKey(kept),
-         .value = EncodeLeaseTerms({3'600'000, "", "former"}),
+         .value = EncodeLeaseTerms({3'600'000, "", "former", own_key}),
          .kind = SystemKind::kLease,
          .stamped = true});
+  Plant({.key = own_key, .value = "", .lease = kept});
   for (const uint64_t lease : {kept, lost}) {
     const std::string key = absl::StrCat("key", lease);
     PlantRow(ParticipantFor(key, lease), "former");

@@ -146,8 +146,10 @@ struct Joined {
 };
 
 // An error after the join, for which "nothing was done" would be wrong.
-absl::Status StillQueued(absl::Status status) {
-  return {status.code(),
+absl::Status StillQueued(const kv::v1::AcquireLockRequest& request, const absl::Status& status) {
+  // Clients take RESOURCE_EXHAUSTED for a refusal, but one that has not learned its lease must ask again to leave.
+  const bool must_retry = request.lease_ttl_ms() != 0 && absl::IsResourceExhausted(status);
+  return {must_retry ? absl::StatusCode::kUnavailable : status.code(),
           absl::StrCat(CauseOfRefusal(status), "; the lease keeps its place in the queue: call again, or Release")};
 }
 
@@ -186,25 +188,26 @@ class LockService::Calls {
       const std::vector<kv::v1::LockEntry>& entries = (*queue)->entries;
       const size_t ahead = PlaceOfLease(**queue, request.lease());
       if (ahead == kMaxEntriesRead)
-        co_return StillQueued(absl::ResourceExhaustedError("the queue is too long to read"));
+        co_return StillQueued(request, absl::ResourceExhaustedError("the queue is too long to read"));
       if (ahead == entries.size() || (request.token() != 0 && entries[ahead].token() != request.token()))
         co_return PlaceLost(request);
       *response.mutable_entry() = entries[ahead];
-      response.set_joined_earlier(request.has_request_id() && response.entry().token() != joined.own_token);
+      const bool may_share_lease = request.lease_ttl_ms() == 0 && request.has_request_id();
+      response.set_joined_earlier(may_share_lease && response.entry().token() != joined.own_token);
       SetPlace(ahead, entries.front(), response);
       if (response.acquired() || Now() >= times.wait_until) co_return std::move(response);
       queue->reset();
       const QueueWatch::Goal goal{QueueWatch::Until::kFirstOrGone, response.entry().token()};
       const absl::StatusOr<QueueWatch::Wakeup> wakeup =
           co_await Wait(request.name(), watch, goal, read_at, times.wait_until);
-      if (!wakeup.ok()) co_return StillQueued(wakeup.status());
+      if (!wakeup.ok()) co_return StillQueued(request, wakeup.status());
       if (*wakeup == QueueWatch::Wakeup::kFirst) SetPlace(0, response.entry(), response);
       // "Not acquired" is safe even if it is stale, and a long queue is expensive to read.
       if (response.acquired() || Now() >= times.wait_until) co_return std::move(response);
       read_at = Now();
       queue = co_await reader_.Read(request.name(), times.read_until);
       if (!queue.ok() && Now() >= times.wait_until) co_return std::move(response);
-      if (!queue.ok()) co_return StillQueued(queue.status());
+      if (!queue.ok()) co_return StillQueued(request, queue.status());
     }
   }
 
@@ -261,23 +264,29 @@ class LockService::Calls {
   // Checks the request, and gets the guard of its lease, so that the write that joins the queue is sent at once.
   Task<absl::Status> Admit(const kv::v1::AcquireLockRequest& request, const QueueWatch* watch, Instant deadline) {
     if (absl::Status valid = CheckAcquire(request); !valid.ok() || request.token() != 0) co_return valid;
-    // A request for a new lease may be the retry of one that has joined, which only its write can tell.
-    if (request.lease_ttl_ms() != 0) co_return absl::OkStatus();
     // A long queue has a watch (ReportIfLong). Most queues are short, so the others are joined without reading them.
-    if (watch != nullptr && watch->IsFullFor(request.lease())) {
+    if (watch != nullptr && watch->length() >= kMaxLockQueue) {
       const absl::StatusOr<QueueReader::Result> queue = co_await reader_.Read(request.name(), deadline);
       if (!queue.ok()) co_return queue.status();
       const size_t length = (*queue)->entries.size();
       ReportIfLong(request.name(), length);
-      if (length >= kMaxLockQueue && PlaceOfLease(**queue, request.lease()) == length)
+      if (length >= kMaxLockQueue && PlaceOfLease(**queue, LeaseOf(request)) == length)
         co_return QueueFull(request.name());
     }
+    if (request.lease_ttl_ms() != 0) co_return absl::OkStatus();
     const ShardId shard = kv_.router().map().ShardOf(LockPrefix(request.name()));
     const absl::StatusOr<WriteKey> guard =
         co_await kv_.txn_writer().lease_guards().GuardFor(request.lease(), shard, deadline - Now());
     // After a split, the transaction that joins gets the child's guard.
     co_return IsSplit(guard.status()) ? absl::OkStatus() : guard.status();
   }
+
+  // A request for a new lease may be the retry of one that has joined already.
+  uint64_t LeaseOf(const kv::v1::AcquireLockRequest& request) {
+    if (request.lease_ttl_ms() == 0) return request.lease();
+    return leases_.IdFor(GrantOf(request), has_own_keys() ? LockPrefix(request.name()) : "");
+  }
+  bool has_own_keys() const { return kv_.router().routes().shared_map()->version >= kOwnKeyVersion; }
 
   // Gives the queue with the lease in it, unless that has left again.
   Task<QueueReader::Result> JoinAndRead(const kv::v1::AcquireLockRequest& request, CallTimes times, Joined& joined) {
@@ -286,7 +295,7 @@ class LockService::Calls {
     if (known.has_value()) {
       joined = {.lease = request.lease(), .own_token = *known};
       absl::StatusOr<QueueReader::Result> again = co_await reader_.Read(request.name(), times.read_until);
-      if (!again.ok()) co_return StillQueued(again.status());
+      if (!again.ok()) co_return StillQueued(request, again.status());
       co_return std::move(again);
     }
     Future<Joined> joining = Join(request, times.deadline);
@@ -297,7 +306,7 @@ class LockService::Calls {
     absl::StatusOr<QueueReader::Result> queue = co_await std::move(reading);
     if (queue.ok() && (*queue)->revision < joined.revision)
       queue = co_await reader_.Read(request.name(), times.read_until);
-    if (!queue.ok()) co_return StillQueued(queue.status());
+    if (!queue.ok()) co_return StillQueued(request, queue.status());
     if (request.has_request_id() && request.lease() != 0 && PlaceOfLease(**queue, request.lease()) > 0)
       waiting_joins_.Put(JoinIdOf(request), joined.own_token);
     co_return std::move(queue);
@@ -305,8 +314,7 @@ class LockService::Calls {
 
   Future<Joined> Join(const kv::v1::AcquireLockRequest& request, Instant deadline) {
     if (request.lease_ttl_ms() == 0) return JoinWithLease(request, deadline);
-    if (kv_.router().routes().shared_map()->version < kOwnKeyVersion)
-      return runner_.Start(GrantAndJoin(request, deadline), deadline);
+    if (!has_own_keys()) return runner_.Start(GrantAndJoin(request, deadline), deadline);
     auto [joined, reply] = MakeFuture<Joined>();
     leases_.GrantWithKey(GrantOf(request), LockPrefix(request.name()), request.value(), deadline - Now())
         .Then([reply = std::move(reply)](const absl::StatusOr<GrantedLease>& granted) mutable {
@@ -354,7 +362,7 @@ class LockService::Calls {
       release.set_token(token);
       left = (co_await Release(release, deadline)).status();
     }
-    co_return left.ok() ? AsRefusal(QueueFull(request.name())) : StillQueued(left);
+    co_return left.ok() ? AsRefusal(QueueFull(request.name())) : StillQueued(request, left);
   }
 
   std::shared_ptr<QueueWatch> FindWatch(const std::string& name) const {

@@ -336,6 +336,7 @@ TEST_P(OwnLeaseTest, AFullQueueKeepsNeitherTheEntryNorTheLease) {
   const size_t lease_rows = CountRows(SystemKind::kLease);
   EXPECT_TRUE(absl::IsResourceExhausted(Acquire(WithNewLease(kMaxLockQueue + 1)).status()));
   simulator_.RunFor(Seconds(2));
+  EXPECT_TRUE(absl::IsResourceExhausted(Acquire(WithNewLease(kMaxLockQueue + 1)).status())) << "when it is retried";
   EXPECT_EQ(CountRows(SystemKind::kNone), kMaxLockQueue);
   EXPECT_EQ(CountRows(SystemKind::kLease), lease_rows);
   EXPECT_EQ(Acquire(WithNewLease(kMaxLockQueue)).value().ahead(), kMaxLockQueue - 1);

@@ -61,11 +61,6 @@ void QueueWatch::Remove(Goal goal, uint64_t number) {
   waiters_.erase({goal, number});
 }
 
-bool QueueWatch::IsFullFor(uint64_t lease) const {
-  MutexLock lock(mutex_);
-  return tokens_.size() >= kMaxLockQueue && !token_of_key_.contains(LockKey(name_, lease));
-}
-
 std::optional<size_t> QueueWatch::length() const {
   MutexLock lock(mutex_);
   return synced_at_ == Instant::Never() ? std::nullopt : std::optional(tokens_.size());

@@ -49,8 +49,6 @@ class QueueWatch {
   // The goal comes from a read of the queue that began at `read_at`. Errors are those of the watch; the deadline gives
   // kReadAgain.
   Task<Wakeup> Wait(Goal goal, Instant read_at, Instant deadline);
-  // Whether the copy shows a full queue without the lease.
-  bool IsFullFor(uint64_t lease) const;
   bool ended() const;
   // Empty until the copy is complete.
   std::optional<size_t> length() const;

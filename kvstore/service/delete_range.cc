@@ -196,6 +196,8 @@ void ContinueDeleteRange(Router& router, const kv::v1::DeleteRangeRequest& reque
       token.revisions_size() < router.map().founding()) {
     return done(absl::InvalidArgumentError("the token is not from a call with these fields; begin without one"));
   }
+  // Release 0.7 has its position in a field that it would apply to the wrong shard, once this call has gone on.
+  token.DiscardUnknownFields();
   const int shards = token.revisions_size();
   router.ConfirmShardCount(shards, timeout)
       .Then([&router, token = std::move(token), shards, deadline,

@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "google/protobuf/text_format.h"
@@ -176,6 +177,18 @@ TEST_F(TxnTest, DeleteRangeSparesLaterWritesAlsoWhenItIsRepeated) {
   EXPECT_EQ(Call(service_, &KvService::DeleteRange, request).status().code(), StatusCode::kInvalidArgument);
   request.set_all_keys(true);
   EXPECT_EQ(Finish(request), 7U);
+}
+
+TEST_F(TxnTest, ATokenOfRelease07DoesNotCarryItsPositionIntoAnotherShard) {
+  Fill("p/{one}", 1500);
+  kv::v1::DeleteRangeRequest request;
+  request.set_prefix("p/");
+  const std::string position = "\x22\x03p/z";  // field 4
+  std::string token;
+  ASSERT_TRUE(absl::WebSafeBase64Unescape(Call(service_, &KvService::DeleteRange, request)->next_token(), &token));
+  request.set_token(absl::WebSafeBase64Escape(token + position));
+  ASSERT_TRUE(absl::WebSafeBase64Unescape(Call(service_, &KvService::DeleteRange, request)->next_token(), &token));
+  EXPECT_THAT(token, testing::AllOf(HasSubstr("p/{one}"), testing::Not(HasSubstr(position))));
 }
 
 TEST_F(TxnTest, APrefixWithATagIsListedWithOneReadOfOneShard) {

@@ -22,7 +22,7 @@ constexpr int kMaxLapseScale = 8;
 constexpr uint64_t kMinPauseMs = 50;
 // Being told to wait costs one shard a message, whereas other failures may have drained all shards.
 constexpr uint64_t kMinPauseForTurnMs = 5;
-constexpr Duration kUseCheckPeriod = absl::Seconds(1);
+constexpr Duration kUseCheckPeriod = absl::Milliseconds(100);
 
 void NoteFailedTry(const absl::Status& status, absl::Status& failure) {
   // The wait for a turn says less than why an earlier turn failed.
@@ -92,8 +92,17 @@ Task<ClusterSnapshot> SnapshotTaker::TryAndAdapt() {
   co_return std::move(snapshot);
 }
 
+Duration SnapshotTaker::LongestRoundTrip() const {
+  Duration longest;
+  for (const auto& each : cluster_.RoundTrips()) longest = std::max(longest, each.second);
+  return longest;
+}
+
 Instant SnapshotTaker::NextTry(const absl::Status& failure) {
-  const uint64_t pause_ms = absl::IsResourceExhausted(failure) ? kMinPauseForTurnMs : kMinPauseMs;
+  // Turns go to whoever asks first. With distant nodes, the one that grants them would get nearly all by asking often.
+  const bool asks_often =
+      absl::IsResourceExhausted(failure) && LongestRoundTrip() < absl::Milliseconds(kMinPauseForTurnMs);
+  const uint64_t pause_ms = asks_often ? kMinPauseForTurnMs : kMinPauseMs;
   return router_.executor().Now() + absl::Milliseconds(pause_ms + random_.Below(pause_ms));
 }
 
@@ -113,8 +122,7 @@ Task<ClusterSnapshot> SnapshotTaker::TryOnce(int scale) {
     if (!router_.routes().MissingForQuorum(shard).empty())
       co_return absl::UnavailableError(router_.routes().Describe(shard));
   }
-  Duration round_trip;
-  for (const auto& each : cluster_.RoundTrips()) round_trip = std::max(round_trip, each.second);
+  const Duration round_trip = LongestRoundTrip();
   const Duration drain_lapse = scale * kDrainLapse + kDrainRoundTrips * round_trip;
   const Duration hold_lapse = scale * kHoldLapse + kHoldRoundTrips * round_trip;
   ClusterSnapshot snapshot{.token = random_.Next() | 1, .shards = std::vector<ScanResult>(shards)};
@@ -125,7 +133,8 @@ Task<ClusterSnapshot> SnapshotTaker::TryOnce(int scale) {
   if (status.ok()) status = co_await Step(Kind::kResume, 0, shards, snapshot, drain_lapse);
   if (status.ok()) co_return std::move(snapshot);
   DropSnapshot(router_, snapshot);
-  co_return status;
+  // A shard that has too many views is busy, which is not the same as waiting for a turn.
+  co_return absl::IsResourceExhausted(status) ? absl::UnavailableError(status.message()) : status;
 }
 
 Task<absl::Status> SnapshotTaker::Step(BarrierStep::Kind kind, size_t first, size_t end, ClusterSnapshot& snapshot,

@@ -43,6 +43,7 @@ class SnapshotTaker {
 
   // Tries once, and adapts the lapses to the outcome.
   Task<ClusterSnapshot> TryAndAdapt();
+  Duration LongestRoundTrip() const;
   Instant NextTry(const absl::Status& failure);
   void DropWhenUnused(const std::weak_ptr<const ClusterSnapshot>& users, const ClusterSnapshot& snapshot);
   // Both lapses are multiplied by `scale`. kResourceExhausted means that it is not this barrier's turn.

@@ -104,7 +104,7 @@ TEST_F(ListingRoundTripsTest, PrefixDeletes) {
   Fill("old/", 1000);
   EXPECT_EQ(DeleteAll("old/"), "1000 in 6");
   Fill("old/", 2500);
-  EXPECT_EQ(DeleteAll("old/"), "2500 in 18");
+  EXPECT_EQ(DeleteAll("old/"), "2500 in 6");
 
   // Newer keys are spared, and cost no round trip for each shard.
   Fill("old/z", 300);

@@ -74,6 +74,17 @@ test("a holder that has blocked the event loop, or closed its client, knows of t
   assert.equal(signal.aborted, true);
 });
 
+test("a lock whose new lease has ended joins again, and a refused one sends nothing more", async (t) => {
+  const { client, calls, answers } = start(t);
+  const codes = [5];
+  answers.Acquire = () => (codes.length > 0 ? { status: { code: codes.shift() } } : undefined);
+  await client.lock("job");
+  codes.push(7);
+  await assert.rejects(client.lock("other"), { code: "PERMISSION_DENIED" });
+  await assert.rejects(client.lock("other", { signal: AbortSignal.abort() }));
+  assert.deepEqual(calls, ["Acquire", "Acquire", "Acquire"]);
+});
+
 test("a release under a shared lease is repeated until it succeeds", async (t) => {
   const { client, pass, calls, answers } = start(t);
   const lease = await client.grantLease(TTL_MS);

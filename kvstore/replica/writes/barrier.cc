@@ -11,7 +11,7 @@ namespace {
 
 // From the beginning of a barrier to that of the next. Barriers take a twentieth of the time, unless they are so slow
 // that there would be less than one in a second. Even then they leave transactions half of the time. The minimum limits
-// the number of views, each of which is held for a second or more.
+// the number of views, which are dropped a little after their last use.
 Duration IntervalAfter(Duration barrier) {
   return std::max(2 * barrier, std::clamp(20 * barrier, absl::Milliseconds(25), absl::Seconds(1)));
 }

@@ -199,7 +199,8 @@ class DeleteRangeTest(SharedClusterTest):
         for dry_run, left in ((True, 1202), (False, 2)):
             responses = self.finish(b"chunks/", dry_run=dry_run)
             counts = [each.deleted for each in responses]
-            self.assertEqual((counts[0], max(counts), sum(counts)), (0, 1000, 1200))
+            # The first call deletes nothing, and the tag's shard needs two more.
+            self.assertEqual((counts[0], len(counts), sum(counts)), (0, 3, 1200))
             progress = [each.shards_done for each in responses]
             self.assertEqual(progress, sorted(progress))
             self.assertEqual((progress[-1], responses[-1].shards), (SHARDS, SHARDS))

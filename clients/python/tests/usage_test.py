@@ -4,6 +4,7 @@ import asyncio
 import gc
 import importlib.util
 import itertools
+import math
 import os
 import pathlib
 import socket
@@ -16,8 +17,8 @@ from unittest import mock
 import grpc
 import troupe
 from sdk_test import SDK, ScriptedNode, fail, until
-from session_test import STREAMED, SessionNode, error
-from troupe import _relay, _session, _sockets
+from session_test import STREAMED, LedNode, SessionNode, error
+from troupe import _key_calls, _relay, _session, _sockets
 from troupe._connection import Connection
 from troupe._proto import coordination_pb2, durable_topics_pb2, kv_pb2, state_pools_pb2, virtual_pb2
 
@@ -183,6 +184,27 @@ class BurstTest(Programs):
             while checks.call_count < before + 3:
                 await asyncio.sleep(0.1)
         self.assertLess(call_at.call_count, 1000)
+
+
+class BurstAtLeaderTest(LedNode):
+    async def test_calls_at_a_busy_leader_do_not_wake_up_until_it_falls_silent(self) -> None:
+        async def keep_the_leader_busy(seconds: float) -> None:
+            end = loop.time() + seconds
+            while loop.time() < end:
+                await self.client.set("k", "v")
+
+        # As in a burst, the answers must arrive on the stream in which the calls wait.
+        self.enterContext(mock.patch.object(_session, "_SLOW_CALL_TIME", math.inf))
+        loop = asyncio.get_running_loop()
+        stuck = asyncio.gather(*(self.client.set("stuck", "v") for _ in range(100)))
+        self.addCleanup(stuck.cancel)
+        wait = _session.StreamedCall.wait
+        with mock.patch.object(_session.StreamedCall, "wait", autospec=True, side_effect=wait) as waits:
+            await keep_the_leader_busy(6 * _key_calls._LEADER_PATIENCE)
+        self.assertLessEqual(sum(each.args[0].request.key == b"stuck" for each in waits.call_args_list), 400)
+        self.assertEqual(set(await stuck), {STREAMED})
+        # They have gone to the endpoint because of the silence, and not in the last second before their deadline.
+        self.assertGreater(min(each.timeout_ms for each in self.calls if each.set.key == b"stuck"), 1000)
 
 
 class BlockingIteratorTest(Programs):

@@ -141,6 +141,9 @@ class KeyCalls:
             # A call that a busy leader has not answered is still left some time at the endpoints.
             if call.deadline - _clock.now() < 2 * patience:
                 return True
+            # Only the deadline can end the wait while answers keep coming. In a burst, polling would cost much.
+            if session.last_response > since:
+                await session.wait_while_responding(call, call.deadline - 2 * patience, _LEADER_PATIENCE)
             since = leader.last_response if has_responded else _clock.now()
         return False
 

@@ -93,7 +93,7 @@ class StreamedCall:
 
     def end(self, outcome: Any) -> None:
         self.outcome = outcome
-        self._wake()
+        self.wake()
 
     async def finish(self) -> Any:
         """Returns the outcome, at the latest at the deadline."""
@@ -112,13 +112,14 @@ class StreamedCall:
     async def _sleep(self, seconds: float) -> None:
         loop = asyncio.get_running_loop()
         self._waiter = loop.create_future()
-        timer = loop.call_later(seconds, self._wake)
+        timer = loop.call_later(seconds, self.wake)
         try:
             await self._waiter
         finally:
             timer.cancel()
 
-    def _wake(self) -> None:
+    def wake(self) -> None:
+        """Ends a `wait` early."""
         if self._waiter and not self._waiter.done():
             self._waiter.set_result(None)
 
@@ -152,6 +153,9 @@ class Session:
         # The handshake does not count, because a node that is cut off from its cluster answers that too.
         self.last_response = -math.inf
         self._expects_response = False
+        # The calls in `wait_while_responding`, and the one timer that watches for silence on their behalf.
+        self._resting: set[StreamedCall] = set()
+        self._silence_timer: asyncio.Handle | None = None
         # False once it is retired or closed. `start` must not be called then.
         self.takes_calls = True
         self.is_closed = False
@@ -188,6 +192,24 @@ class Session:
     def has_get_before(self, call: StreamedCall) -> bool:
         oldest_get = next((each for each in self._in_flight.values() if each.window is self._reads), call)
         return oldest_get.id < call.id
+
+    async def wait_while_responding(self, call: StreamedCall, until: float, silence: float) -> None:
+        """Like `call.wait`, but it also ends once the session has had no response for `silence` seconds."""
+        self._resting.add(call)
+        if self._silence_timer is None:
+            self._silence_timer = asyncio.get_running_loop().call_soon(self._wake_if_silent, silence)
+        try:
+            await call.wait(until)
+        finally:
+            self._resting.remove(call)
+
+    def _wake_if_silent(self, silence: float) -> None:
+        self._silence_timer = None
+        if (left := self.last_response + silence - _clock.now()) <= 0:
+            for call in self._resting:
+                call.wake()
+        elif self._resting:
+            self._silence_timer = asyncio.get_running_loop().call_later(left, self._wake_if_silent, silence)
 
     def retire(self) -> None:
         """The session ends soon after its last call."""

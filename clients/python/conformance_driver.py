@@ -2,12 +2,14 @@
 
 import asyncio
 import base64
+import collections
 import concurrent.futures
 import contextlib
 import dataclasses
 import datetime
 import decimal
 import functools
+import itertools
 import json
 import math
 import os
@@ -15,7 +17,7 @@ import sys
 import threading
 import time
 import uuid
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
 from typing import Any
 
 import troupe
@@ -26,7 +28,38 @@ Json = dict[str, Any]
 _output = threading.Lock()
 
 
+class Recording:
+    """Keeps the output from `load` to `flush`, so that no JSON is written while the scripts are timed."""
+
+    current: "Recording | None" = None
+
+    def __init__(self, scripts: list[list["Command"]]) -> None:
+        self.scripts = scripts
+        self.lines: list[Json] = []
+        self._events: dict[int, int] = collections.defaultdict(int)
+        self._waiters: dict[tuple[int, int], concurrent.futures.Future[None]] = {}
+
+    def add(self, line: Json) -> None:
+        self.lines.append(line)
+        if stream := line.get("stream"):
+            with _output:
+                self._events[stream] += 1
+                if waiter := self._waiters.get((stream, self._events[stream])):
+                    waiter.set_result(None)
+
+    def after_events(self, stream: int, count: int) -> concurrent.futures.Future[None]:
+        with _output:
+            waiter = self._waiters[stream, count] = concurrent.futures.Future[None]()
+            if self._events[stream] >= count:
+                waiter.set_result(None)
+        return waiter
+
+
 def emit(line: Json) -> None:
+    (Recording.current.add if Recording.current else print_line)(line)
+
+
+def print_line(line: Json) -> None:
     text = json.dumps(line, default=lambda data: base64.b64encode(data).decode())
     with _output:
         print(text, flush=True)
@@ -37,9 +70,32 @@ def describe(error: troupe.TroupeError) -> Json:
     return {"code": error.code.name, "unknown": unknown, "reason": error.reason, "message": str(error)}
 
 
+def decode(data: str | bytes) -> bytes:
+    """Bytes in a script are decoded already."""
+    return data if isinstance(data, bytes) else base64.b64decode(data)
+
+
+def in_script_thread() -> bool:
+    """Each script of the blocking client has a thread, which calls the client itself."""
+    return threading.current_thread() is not threading.main_thread()
+
+
+def run_in_this_thread(work: Coroutine[Any, Any, None]) -> None:
+    """For a coroutine that blocks instead of waiting for an event loop."""
+    with contextlib.suppress(StopIteration):
+        work.send(None)
+        raise RuntimeError("a command in a script needs the event loop")
+
+
 class Command(dict[str, Any]):
     def data(self, name: str) -> bytes:
-        return base64.b64decode(self.get(name, ""))
+        return decode(self.get(name, b""))
+
+    def decode_ahead(self) -> None:
+        for name in self.keys() & {"key", "keys", "value", "data"}:
+            self[name] = list(map(decode, self[name])) if isinstance(self[name], list) else self.data(name)
+        for part in self.get("writes") or self.get("messages", ()):
+            part.decode_ahead()
 
     def int64(self, name: str) -> int | None:
         return int(self[name]) if name in self else None
@@ -571,17 +627,48 @@ class Driver:
     async def run(self) -> None:
         async with self.tasks, self.cleanup:
             while line := await asyncio.to_thread(sys.stdin.buffer.readline):
-                self.tasks.create_task(self.execute(json.loads(line, object_hook=Command)))
+                c = json.loads(line, object_hook=Command)
+                self.tasks.create_task(self.run_scripts(c) if c["op"] in ("load", "play", "flush") else self.execute(c))
 
-    async def execute(self, c: Command) -> None:
+    async def execute(self, c: Command) -> Json:
+        """Emits the command's reply, and returns it unless it is an error."""
+        reply: Json = {}
         try:
-            emit({"id": c["id"], "ok": await getattr(self, "do_" + c["op"])(c) or {}})
+            reply = await getattr(self, "do_" + c["op"])(c) or {}
+            emit({"id": c["id"], "ok": reply})
         except troupe.TroupeError as error:
             emit({"id": c["id"], "error": describe(error)})
+        return reply
+
+    async def run_scripts(self, c: Command) -> None:
+        if c["op"] == "load":
+            Recording.current = Recording(c["scripts"])
+            for each in itertools.chain(*c["scripts"]):
+                each.decode_ahead()
+        elif recording := Recording.current:
+            if c["op"] == "play":
+                await asyncio.gather(*(self.start(self.play(script)) for script in recording.scripts))
+            else:
+                Recording.current = None
+                for line in recording.lines:
+                    print_line(line)
+        print_line({"id": c["id"], "ok": {}})
+
+    def start(self, work: Coroutine[Any, Any, None]) -> Awaitable[None]:
+        return asyncio.wrap_future(self.threads.submit(run_in_this_thread, work)) if self.blocking else work
+
+    async def play(self, script: list[Command]) -> None:
+        granted = None
+        for c in script:
+            if c.get("granted"):
+                c["lease"] = granted
+            granted = (await self.execute(c)).get("lease", granted)
 
     async def invoke(self, method: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
         if not self.blocking:
             return await method(*args, **kwargs)
+        if in_script_thread():
+            return method(*args, **kwargs)
         return await asyncio.wrap_future(self.threads.submit(functools.partial(method, *args, **kwargs)))
 
     async def call(self, c: Command, method: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
@@ -610,7 +697,18 @@ class Driver:
 
         self.streams[c["id"]] = stream
         self.closers[c["id"]] = lambda grace: self.invoke(stream.close) if on_item else self.invoke(stream.stop, grace)
-        self.tasks.create_task(report())
+        if in_script_thread():
+            self.threads.submit(run_in_this_thread, report())
+        else:
+            self.tasks.create_task(report())
+
+    async def do_await_events(self, c: Command) -> None:
+        assert Recording.current
+        arrived = Recording.current.after_events(c["stream"], c["count"])
+        if self.blocking:
+            arrived.result()
+        else:
+            await asyncio.wrap_future(arrived)
 
     async def do_connect(self, c: Command) -> None:
         tls = troupe.Tls(c["ca"], c.get("cert"), c.get("key")) if c.get("ca") else None
@@ -638,7 +736,7 @@ class Driver:
         return {"found": True, "value": entry.value, "version": str(entry.version)} if entry else {}
 
     async def do_get_many(self, c: Command) -> Json:
-        entries = await self.call(c, self.client.get_many, [base64.b64decode(key) for key in c["keys"]])
+        entries = await self.call(c, self.client.get_many, [decode(key) for key in c["keys"]])
         return {
             "entries": [
                 {"found": True, "key": each.key, "value": each.value, "version": str(each.version)} if each else {}
@@ -647,7 +745,7 @@ class Driver:
         }
 
     async def do_batch_get(self, c: Command) -> Json:
-        entries = await self.call(c, self.client.batch_get, [base64.b64decode(key) for key in c["keys"]])
+        entries = await self.call(c, self.client.batch_get, [decode(key) for key in c["keys"]])
         return {"entries": [batch_result(each) for each in entries]}
 
     async def do_batch_write(self, c: Command) -> Json:
@@ -675,6 +773,17 @@ class Driver:
     async def do_list(self, c: Command) -> Json:
         entries = self.client.list(c.data("prefix"), **key_range(c), timeout=c.seconds("timeout_ms"))
         return {"entries": [{"key": each.key, "value": each.value} async for each in self.iterate(entries)]}
+
+    async def do_tally(self, c: Command) -> Json:
+        entries = (self.client.scan if c.get("scan") else self.client.list)(c.data("prefix"))
+        count, size, last = 0, 0, None
+        if self.blocking:
+            for last in entries:
+                count, size = count + 1, size + len(last.value)
+        else:
+            async for last in entries:
+                count, size = count + 1, size + len(last.value)
+        return {"count": count, "bytes": size, "key": last.key, "value": last.value} if last else {}
 
     async def do_scan(self, c: Command) -> None:
         async def leave(_: float) -> None:
@@ -809,7 +918,7 @@ class Driver:
 
     async def do_publish(self, c: Command) -> None:
         publish = functools.partial(self.call, c, self.client.publish, c["topic"], to=c.get("to", ""))
-        messages = [base64.b64decode(data) for data in c["data"]]
+        messages = [decode(data) for data in c["data"]]
         if self.blocking:
             for message in messages:
                 await publish(message)
@@ -831,16 +940,22 @@ class Driver:
             c.event(topic=message.topic, data=message.data, id=message.id)
             while "hold" in c and exists(c["hold"].encode() + message.data):
                 time.sleep(0.05)
-            time.sleep(c.seconds("ms") or 0)
+            if pause := c.seconds("ms"):
+                time.sleep(pause)
             if "hold" in c:
                 c.event(done=True, topic=message.topic, data=message.data)
             c["reject"] -= 1
             if c["reject"] >= 0:
                 raise troupe.FailedPreconditionError("refused")
 
+        async def record(message: troupe.Message) -> None:
+            c.event(topic=message.topic, data=message.data)
+
+        # A plain function would cost a script of the asyncio client a change of threads for each message.
+        handler = record if Recording.current and not self.blocking else handle
         options = {"group": c.get("group", ""), "name": c.get("client"), "on_gap": lambda _: c.event(gap=True)}
         options |= {name: c[name] for name in ("concurrency", "ordered") if name in c}
-        self.follow(c, await self.call(c, self.client.subscribe, c["pattern"], handle, **options))
+        self.follow(c, await self.call(c, self.client.subscribe, c["pattern"], handler, **options))
 
     async def do_topic_create(self, c: Command) -> Json:
         return {"created": await self.call(c, self.client.topic(c["topic"]).create, **retention(c))}

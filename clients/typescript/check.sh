@@ -22,7 +22,7 @@ npm test
 cd "$target"
 echo '{"private": true, "type": "module"}' >package.json
 npm install --ignore-scripts ./troupe-client-*.tgz
-cp "$sdk"/dist/conformance/{commands,counter,driver,page,scripted-flow,values}.js .
+cp "$sdk"/dist/conformance/{commands,counter,driver,page,recording,scripted-flow,values}.js .
 "$sdk/install_launcher.sh" .
 
 # The driver's page gets the SDK through a bundler, which fails if that needs a module of Node. The guide's page imports

@@ -6,17 +6,28 @@ import 'dart:convert';
 
 import 'package:troupe/troupe.dart';
 
+import 'recording.dart';
 import 'values.dart';
 
 typedef Json = Map<String, Object?>;
+
+/// Bytes that are encoded only when their line is printed.
+class Base64 {
+  Base64(this.bytes);
+  final List<int> bytes;
+  String toJson() => base64.encode(bytes);
+}
+
+/// Bytes in a script are decoded already.
+List<int> decode(Object? bytes) => bytes is String ? base64.decode(bytes) : bytes as List<int>;
 
 extension type Command(Json json) {
   T get<T>(String name) => json[name] as T;
   String text(String name) => get(name);
   List<T> list<T>(String name) => get<List<Object?>>(name).cast();
-  List<int> bytes(String name) => base64.decode(text(name));
+  List<int> bytes(String name) => decode(json[name]);
   List<int>? optionalBytes(String name) => json[name] == null ? null : bytes(name);
-  List<List<int>> byteLists(String name) => list<String>(name).map(base64.decode).toList();
+  List<List<int>> byteLists(String name) => list<Object?>(name).map(decode).toList();
   BigInt? uint64(String name) => json[name] == null ? null : BigInt.parse(text(name));
   Duration? duration(String name) => json[name] == null ? null : Duration(milliseconds: get(name));
   bool get inOrder => json['spread'] != true;
@@ -27,7 +38,7 @@ extension type Command(Json json) {
     null => json['if_absent'] == true ? const Condition.absent() : null,
   };
 
-  void emit(Json event) => platform.printLine(jsonEncode({'stream': json['id'], 'event': event}));
+  void emit(Json event) => write({'stream': json['id'], 'event': event});
   void emitError(Object error) => emit({'error': encodeError(error)});
 }
 
@@ -37,8 +48,13 @@ platform;
 TroupeClient? connected;
 final closers = <int, Future<void> Function(Duration timeout)>{};
 final subscriptions = <int, Subscription>{};
+Recording? recording;
+var scripts = <List<Command>>[];
 
 TroupeClient get client => connected!;
+
+void printJson(Json line) => platform.printLine(jsonEncode(line));
+void write(Json line) => (recording?.add ?? printJson)(line);
 
 String upperSnake(Enum value) => value.name.replaceAllMapped(RegExp('[A-Z]'), (m) => '_${m[0]}').toUpperCase();
 
@@ -67,7 +83,7 @@ Future<Json> subscribe(Command c) async {
   );
   var rejections = c.get<int>('reject');
   final handling = subscription.handle((message) async {
-    c.emit({'topic': message.topic, 'data': base64.encode(message.data), 'id': message.id});
+    c.emit({'topic': message.topic, 'data': Base64(message.data), 'id': message.id});
     if (c.duration('ms') case final pause?) await Future<void>.delayed(pause);
     if (message.needsAck && rejections-- > 0) throw Exception('rejected');
   }, onGap: (_) => c.emit({'gap': true}));
@@ -79,7 +95,7 @@ Future<Json> subscribe(Command c) async {
 
 Future<Json> work(Command c) async {
   Future<List<int>> handle(Task task) async {
-    c.emit({'data': base64.encode(task.data), 'attempt': task.attempt});
+    c.emit({'data': Base64(task.data), 'attempt': task.attempt});
     if (c.get('stall')) await Completer<void>().future;
     if (latin1.decode(task.data) == 'fail') throw const ApplicationException(Code.failedPrecondition, 'refused');
     if (latin1.decode(task.data) == 'throw') throw const OutOfMemoryError();
@@ -103,7 +119,7 @@ Json consume(Command c) {
       final batch = await topic.nextBatch(c.text('consumer'), wait: const Duration(seconds: 10));
       if (closed) return;
       for (final message in batch.messages) {
-        c.emit({'sequence': '${message.sequence}', 'data': base64.encode(message.data)});
+        c.emit({'sequence': '${message.sequence}', 'data': Base64(message.data)});
       }
       await batch.commit();
     }
@@ -114,17 +130,38 @@ Json consume(Command c) {
   return {};
 }
 
+Future<Json> take(Command c) async {
+  final sequences = <String>[];
+  while (sequences.length < c.get<int>('count')) {
+    final batch = await client.topic(c.text('topic')).nextBatch(c.text('consumer'), wait: const Duration(seconds: 10));
+    sequences.addAll(batch.messages.map((message) => '${message.sequence}'));
+    await batch.commit();
+  }
+  return {'sequences': sequences.sublist(0, c.get('count'))};
+}
+
+Future<Json> tally(Stream<Entry<List<int>>> entries) async {
+  var (count, bytes) = (0, 0);
+  Entry<List<int>>? last;
+  await for (final entry in entries) {
+    count++;
+    bytes += entry.value.length;
+    last = entry;
+  }
+  return {'count': count, 'bytes': bytes, if (last != null) ...encodeEntry(last)};
+}
+
 Json encodeEntry(Entry<List<int>> entry) => {
   'found': true,
-  'key': base64.encode(entry.key),
-  'value': base64.encode(entry.value),
+  'key': Base64(entry.key),
+  'value': Base64(entry.value),
   'version': '${entry.version}',
 };
 
 Json encodeState(StateValue state) => {'version': '${state.version}', 'value': state.value};
 
 Json encodeResult(TaskResult result) => switch (result) {
-  TaskSuccess(:final data) => {'data': base64.encode(data)},
+  TaskSuccess(:final data) => {'data': Base64(data)},
   TaskFailure(:final error) => {'error': encodeError(error)},
 };
 
@@ -150,6 +187,12 @@ Future<Json> run(Command c) async {
       await subscriptions[c.get<int>('stream')]!.drainAndClose(timeout: options.timeout!);
     case 'consume':
       return consume(c);
+    case 'take':
+      return take(c);
+    case 'await_events':
+      await recording!.awaitEvents(c.get('stream'), c.get('count'));
+    case 'tally':
+      return tally(kv.list(c.bytes('prefix'), options: options));
     case 'get':
       final entry = await kv.get(key, options: options);
       if (entry != null) return encodeEntry(entry);
@@ -222,7 +265,7 @@ Future<Json> run(Command c) async {
       );
       return {
         'messages': [
-          for (final m in messages) {'sequence': '${m.sequence}', 'subject': m.subject, 'data': base64.encode(m.data)},
+          for (final m in messages) {'sequence': '${m.sequence}', 'subject': m.subject, 'data': Base64(m.data)},
         ],
         'next': '$next',
         'skipped': '$skipped',
@@ -265,7 +308,29 @@ Future<void> reply(Command command) async {
   } on Object catch (error) {
     outcome = {'error': encodeError(error)};
   }
-  platform.printLine(jsonEncode({'id': command.get<int>('id'), ...outcome}));
+  write({'id': command.get<int>('id'), ...outcome});
 }
 
-void start(String line) => unawaited(reply(jsonDecode(line) as Command));
+void decodeAhead(Command c) {
+  if (c.text('op') == 'set') c.json['value'] = c.bytes('value');
+  if (c.text('op') == 'publish') c.json['data'] = c.byteLists('data');
+}
+
+Future<void> runScripts(Command c) async {
+  switch (c.text('op')) {
+    case 'load':
+      recording = Recording();
+      scripts = [for (final script in c.list<List<Object?>>('scripts')) script.cast<Command>()..forEach(decodeAhead)];
+    case 'play':
+      await Future.wait(scripts.map((script) => Future.forEach(script, reply)));
+    case 'flush':
+      recording!.lines.forEach(printJson);
+      recording = null;
+  }
+  printJson({'id': c.get<int>('id'), 'ok': Json()});
+}
+
+void start(String line) {
+  final command = jsonDecode(line) as Command;
+  unawaited(const {'load', 'play', 'flush'}.contains(command.text('op')) ? runScripts(command) : reply(command));
+}

@@ -27,6 +27,11 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return object{"cursor": handle[stream](d, c.Stream).cursor()}, nil
 	case "get", "set", "delete", "increment", "list", "txn":
 		return callKV(ctx, client, c)
+	case "await_events":
+		d.recording.Load().awaitEvents(c.Stream, c.Count)
+		return nil, nil
+	case "tally":
+		return tally(ctx, client, c)
 	case "get_many":
 		return getMany(ctx, client, c)
 	case "batch_get":
@@ -84,7 +89,7 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 	case "publish":
 		return nil, publish(ctx, client, c)
 	case "publish_acked":
-		result, err := client.PublishAcked(ctx, troupe.Message{Topic: c.Topic, Data: decode[[]byte](c.Data)},
+		result, err := client.PublishAcked(ctx, troupe.Message{Topic: c.Topic, Data: c.Data.bytes},
 			troupe.AckOptions{MaxAttempts: c.MaxAttempts})
 		return object{"acknowledged": result.Acknowledged, "attempts": result.Attempts}, err
 	case "submit":
@@ -193,7 +198,7 @@ func batchGet(ctx context.Context, client *troupe.Client, c command) (object, er
 func batchWrite(ctx context.Context, client *troupe.Client, c command) (object, error) {
 	var writes []troupe.Write
 	for _, w := range c.Writes {
-		if w.Value == nil {
+		if w.Value.json == nil {
 			writes = append(writes, troupe.WriteDelete(w.key(), w.writeOptions()...))
 		} else {
 			writes = append(writes, troupe.WriteSet(w.key(), w.value(), w.writeOptions()...))
@@ -262,7 +267,7 @@ func txnOps(commands []command) (ops []troupe.Op) {
 
 func publish(ctx context.Context, client *troupe.Client, c command) error {
 	var publications []*troupe.Publication
-	for _, data := range decode[[][]byte](c.Data) {
+	for _, data := range c.Data.list {
 		publications = append(publications, client.PublishAsync(ctx, troupe.Message{Topic: c.Topic, Data: data, To: c.To}))
 	}
 	for _, publication := range publications {
@@ -373,11 +378,11 @@ func callState(ctx context.Context, pool troupe.StatePool, c command) (object, e
 	for _, op := range c.Operations {
 		switch op.Op {
 		case "set":
-			ops = append(ops, troupe.SetPath(op.Path, op.Value))
+			ops = append(ops, troupe.SetPath(op.Path, op.Value.json))
 		case "remove":
 			ops = append(ops, troupe.RemovePath(op.Path))
 		case "add":
-			ops = append(ops, troupe.AddPath(op.Path, json.Number(op.Value)))
+			ops = append(ops, troupe.AddPath(op.Path, json.Number(op.Value.json)))
 		}
 	}
 	var version uint64

@@ -3,6 +3,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -34,7 +35,11 @@ type command struct {
 	Token, CA, Cert string
 	TokenFile       string `json:"token_file"`
 
-	Key, Value, Prefix, Data, Initial, Arg json.RawMessage
+	Scripts       [][]command
+	Granted, Scan bool
+
+	Key, Value, Data     argument
+	Prefix, Initial, Arg json.RawMessage
 
 	TTLMs     int64   `json:"ttl_ms"`
 	Lease     uint64  `json:",string"`
@@ -103,6 +108,22 @@ type command struct {
 	Operations []command
 }
 
+// argument is bytes, or a list of them, in most operations. Those are decoded at once, and not while a script is timed.
+type argument struct {
+	json  json.RawMessage
+	bytes []byte
+	list  [][]byte
+}
+
+func (a *argument) UnmarshalJSON(text []byte) error {
+	a.json = bytes.Clone(text)
+	// A failure means that the operation reads it as something else.
+	if json.Unmarshal(text, &a.bytes) != nil {
+		_ = json.Unmarshal(text, &a.list)
+	}
+	return nil
+}
+
 func decode[T any](text json.RawMessage) (value T) {
 	if text != nil {
 		if err := json.Unmarshal(text, &value); err != nil {
@@ -112,8 +133,8 @@ func decode[T any](text json.RawMessage) (value T) {
 	return value
 }
 
-func (c command) key() string        { return string(decode[[]byte](c.Key)) }
-func (c command) value() []byte      { return decode[[]byte](c.Value) }
+func (c command) key() string        { return string(c.Key.bytes) }
+func (c command) value() []byte      { return c.Value.bytes }
 func (c command) prefix() string     { return string(decode[[]byte](c.Prefix)) }
 func (c command) ttl() time.Duration { return millis(c.TTLMs) }
 
@@ -141,7 +162,8 @@ func optional(text json.RawMessage) any {
 type driver struct {
 	client atomic.Pointer[troupe.Client]
 	// Streams and workers by the ID of their command, leases by theirs, and locks by name.
-	handles sync.Map
+	handles   sync.Map
+	recording atomic.Pointer[recording]
 
 	outputMutex sync.Mutex
 	output      *json.Encoder
@@ -155,6 +177,14 @@ type stream struct {
 }
 
 func (d *driver) write(line object) {
+	if r := d.recording.Load(); r != nil {
+		r.add(line)
+	} else {
+		d.print(line)
+	}
+}
+
+func (d *driver) print(line object) {
 	d.outputMutex.Lock()
 	defer d.outputMutex.Unlock()
 	if err := d.output.Encode(line); err != nil {
@@ -189,7 +219,7 @@ func (d *driver) connect(c command) (object, error) {
 	}
 	if c.CA != "" {
 		var err error
-		if config.TLS, err = troupe.LoadTLS(c.CA, c.Cert, decode[string](c.Key)); err != nil {
+		if config.TLS, err = troupe.LoadTLS(c.CA, c.Cert, decode[string](c.Key.json)); err != nil {
 			return nil, err
 		}
 	}
@@ -200,18 +230,20 @@ func (d *driver) connect(c command) (object, error) {
 	return nil, err
 }
 
-func (d *driver) run(c command) {
+// run writes the command's reply, and returns it unless it is an error.
+func (d *driver) run(c command) object {
 	ctx, cancel := context.WithTimeout(context.Background(), millis(c.TimeoutMs))
 	defer cancel()
 	reply, err := d.dispatch(ctx, c)
 	if err != nil {
 		d.write(object{"id": c.ID, "error": describe(err)})
-		return
+		return nil
 	}
 	if reply == nil {
 		reply = object{}
 	}
 	d.write(object{"id": c.ID, "ok": reply})
+	return reply
 }
 
 func main() {
@@ -219,7 +251,12 @@ func main() {
 	lines := bufio.NewScanner(os.Stdin)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
-		go d.run(decode[command](lines.Bytes()))
+		switch c := decode[command](lines.Bytes()); c.Op {
+		case "load", "play", "flush":
+			d.runScripts(c)
+		default:
+			go d.run(c)
+		}
 	}
 	if err := lines.Err(); err != nil {
 		log.Fatal(err)

@@ -131,7 +131,7 @@ func callWorkflow(ctx context.Context, client *troupe.Client, c command) (object
 	case "flow_start":
 		return nil, run.Start(ctx, c.Input)
 	case "flow_signal":
-		accepted, err := run.TrySignal(ctx, c.Name, optional(c.Value))
+		accepted, err := run.TrySignal(ctx, c.Name, optional(c.Value.json))
 		return object{"accepted": accepted}, err
 	case "flow_cancel":
 		var options []workflow.CancelOption

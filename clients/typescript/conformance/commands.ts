@@ -3,6 +3,7 @@ import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
 import * as troupe from "@troupe/client";
 
 import { abruptly, counterType, describe, failureOf, type Surroundings, wait } from "./counter.js";
+import { Recording } from "./recording.js";
 import { flowTypes } from "./scripted-flow.js";
 import { type ReceivedValues, summaryOf, VALUES } from "./values.js";
 
@@ -99,6 +100,9 @@ export interface Command {
   withdraw?: boolean;
   from_entry?: number;
   status?: troupe.RunPhase;
+  scripts: Command[][];
+  granted?: boolean;
+  scan?: boolean;
 }
 
 type Handler = (command: Command, options: { timeoutMs: number }) => unknown;
@@ -121,7 +125,12 @@ const subscriptions = new Map<number, troupe.Subscription>();
 const leases = new Map<string | undefined, troupe.Lease>();
 const locks = new Map<string, troupe.Lock>();
 
-const decode = (base64 = "") => base64Decode(base64);
+let recording: Recording | undefined;
+let scripts: Command[][] = [];
+// The bytes in the scripts, which are decoded before those are timed.
+const decoded = new Map<string, Uint8Array>();
+
+const decode = (base64 = "") => decoded.get(base64) ?? base64Decode(base64);
 const bigint = (decimal?: string) => (decimal === undefined ? undefined : BigInt(decimal));
 const never = () => new Promise<never>(() => undefined);
 
@@ -133,7 +142,12 @@ function print(line: object): void {
   platform.print(json);
 }
 
-const emit = (command: Command, event: object) => print({ stream: command.id, event });
+function write(line: object): void {
+  if (recording) recording.add(line);
+  else print(line);
+}
+
+const emit = (command: Command, event: object) => write({ stream: command.id, event });
 
 function register(command: Command, stream: { close(): unknown }, ended: Promise<void>): void {
   streams.set(command.id, stream);
@@ -223,6 +237,7 @@ const handlers: Record<string, Handler> = {
     client = platform.connect(c);
   },
   close: (c, options) => known(streams, c.stream).close(options),
+  await_events: (c) => recording?.awaitEvents(c.stream, c.count ?? 0),
 
   async get(c, options) {
     const entry = await client.kv.get(decode(c.key), options);
@@ -265,6 +280,16 @@ const handlers: Record<string, Handler> = {
     deleted: String(await client.kv.deletePrefix(decode(c.prefix as string), options)),
   }),
   list: (c, options) => take(client.kv.list(decode(c.prefix as string), { ...options, ...rangeOf(c) })),
+  async tally(c, options) {
+    const prefix = decode(c.prefix as string);
+    let [count, bytes] = [0, 0];
+    let last: troupe.Entry | undefined;
+    for await (last of c.scan ? client.kv.scan(prefix, options) : client.kv.list(prefix, options)) {
+      count++;
+      bytes += last.value.length;
+    }
+    return { count, bytes, ...last };
+  },
   scan(c, options) {
     const scan = client.kv.scan(decode(c.prefix as string), { ...options, ...rangeOf(c), snapshot: c.snapshot });
     scans.set(c.id, scan);
@@ -458,18 +483,53 @@ const handlers: Record<string, Handler> = {
   state_watch: async (c, options) => relay(c, await client.statePool(c.pool).watch(c.path, options), stateOf),
 };
 
-async function execute(command: Command): Promise<void> {
+/** Writes the command's reply, and returns it unless it is an error. */
+async function execute(command: Command): Promise<unknown> {
   try {
     const handler = handlers[command.op];
     if (!handler) throw new Error(`the driver has no command ${command.op}`);
-    print({ id: command.id, ok: (await handler(command, { timeoutMs: command.timeout_ms })) ?? {} });
+    const ok = (await handler(command, { timeoutMs: command.timeout_ms })) ?? {};
+    write({ id: command.id, ok });
+    return ok;
   } catch (error) {
-    print({ id: command.id, error: describe(error) });
+    write({ id: command.id, error: describe(error) });
+    return undefined;
   }
+}
+
+function decodeAhead(c: Partial<Pick<Command, "key" | "keys" | "value" | "data" | "writes" | "messages">>): void {
+  for (const text of [c.key, c.keys, c.value, c.data].flat()) if (text) decoded.set(text, decode(text));
+  for (const part of c.writes ?? c.messages ?? []) decodeAhead(part);
+}
+
+async function play(script: Command[]): Promise<void> {
+  let granted: string | undefined;
+  for (const command of script) {
+    if (command.granted) command.lease = granted;
+    const reply = (await execute(command)) as { lease?: bigint } | undefined;
+    if (command.op === "grant") granted = reply?.lease?.toString();
+  }
+}
+
+async function runScripts(command: Command): Promise<void> {
+  if (command.op === "load") {
+    [recording, scripts] = [new Recording(), command.scripts];
+    scripts.flat().forEach(decodeAhead);
+  } else if (command.op === "play") {
+    await Promise.all(scripts.map(play));
+  } else {
+    recording?.lines.forEach(print);
+    [recording, scripts] = [undefined, []];
+    decoded.clear();
+  }
+  print({ id: command.id, ok: {} });
 }
 
 /** Gives the function that starts the command of each line. */
 export function interpreter(on: Platform): (line: string) => void {
   platform = on;
-  return (line) => void execute(JSON.parse(line) as Command);
+  return (line) => {
+    const command = JSON.parse(line) as Command;
+    void (["load", "play", "flush"].includes(command.op) ? runScripts(command) : execute(command));
+  };
 }

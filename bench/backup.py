@@ -6,15 +6,16 @@ import base64
 import json
 import os
 import random
-import socket
 import statistics
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Callable, Iterable
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
+
+from processes import free_addresses, node_flags, running
 
 VALUE_BYTES = 1000
 CHANGED_KEYS = 1000
@@ -25,21 +26,6 @@ DEADLINE_SECONDS = 3600
 class Usage(NamedTuple):
     seconds: float
     peak_mib: float
-
-
-def free_address() -> str:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{probe.getsockname()[1]}"
-
-
-@contextmanager
-def running(*command: str | Path, **streams: Any) -> Iterator["subprocess.Popen[str]"]:
-    with subprocess.Popen(command, text=True, **{"stdout": subprocess.DEVNULL, **streams}) as process:
-        try:
-            yield process
-        finally:
-            process.terminate()
 
 
 def report(name: str, values: list[float], unit: str = "") -> None:
@@ -63,10 +49,9 @@ class Cluster:
         self.programs = programs
         self.directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="troupe-bench-")))
         self.repository = self.directory / "points"
-        self.addresses = [free_address() for _ in range(3)]
-        for number, address in enumerate(self.addresses):
-            flags = [f"--name=n{number}", f"--listen={address}", f"--data-dir={self.directory}/n{number}", "--http=off"]
-            flags += [f"--join={','.join(self.addresses)}", "--bootstrap-expect=3", f"--shards={shards}"]
+        self.addresses = free_addresses(3)
+        for number in range(3):
+            flags = [*node_flags(number, self.addresses, self.directory), "--http=off", f"--shards={shards}"]
             stack.enter_context(running(programs / "troupe-node", *flags, stderr=subprocess.DEVNULL))
         self.endpoint = "--endpoint=" + ",".join(self.addresses)
         self.run("status", "--wait=healthy", "--timeout=120s")

@@ -90,6 +90,9 @@ compile_peer() {
   fi
 }
 
+# Without install scripts: Restate's package has one that reports each installation.
+install_npm_packages() { npm ci --prefix "$1" --ignore-scripts --no-audit --no-fund --no-update-notifier >&2; }
+
 # Each function build_* compiles one peer and prints what it is.
 
 build_erlang() { erlc +inline -o "$to" "$from/troupe_peer.erl" >&2 && erlang_version; }

@@ -32,6 +32,13 @@ bench() {
     source bench/messaging/run.sh
     bench_messaging "$install_peers" "$@"
   fi
+  if [[ " $* " == *' features '* ]]; then
+    # shellcheck source=bench/peers.sh
+    source bench/peers.sh
+    # shellcheck source=bench/features/run.sh
+    source bench/features/run.sh
+    bench_features "$install_peers" "$@"
+  fi
   if [[ " $* " == *' backup '* ]]; then
     packages "${for_build[@]}" python3
     build //apps:troupe //apps:troupe-node //apps:troupe-bench

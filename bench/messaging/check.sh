@@ -6,6 +6,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 unformatted=$(gofmt -l .)
 [[ -z $unformatted ]] || { echo "run gofmt -w on: $unformatted" >&2; exit 1; }
 go mod tidy -diff
-go vet .
-go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 .
+go vet ./...
+go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 ./...
 go test .

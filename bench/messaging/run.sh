@@ -75,9 +75,6 @@ build_restate() {
     "$to/restate_peer" --version | sed -n 's/^restate-server /Restate /p' | grep .
 }
 
-# Without install scripts: Restate's package has one that reports each installation.
-install_npm_packages() { npm ci --prefix "$1" --ignore-scripts --no-audit --no-fund --no-update-notifier >&2; }
-
 # Compiles handlers/$1.ts with the packages in the directory $2, and writes the program $3 that runs it.
 compile_handler() {
   local tools=$PWD/clients/typescript/node_modules

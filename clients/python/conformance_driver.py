@@ -625,6 +625,7 @@ class Driver:
         self.locks: dict[str, Any] = {}
 
     async def run(self) -> None:
+        self.loop = asyncio.get_running_loop()
         async with self.tasks, self.cleanup:
             while line := await asyncio.to_thread(sys.stdin.buffer.readline):
                 c = json.loads(line, object_hook=Command)
@@ -931,10 +932,8 @@ class Driver:
         return {"acknowledged": receipt.acknowledged, "attempts": receipt.attempts}
 
     async def do_subscribe(self, c: Command) -> None:
-        loop = asyncio.get_running_loop()
-
         def exists(key: bytes) -> bool:
-            return bool(asyncio.run_coroutine_threadsafe(self.invoke(self.client.get, key), loop).result())
+            return bool(asyncio.run_coroutine_threadsafe(self.invoke(self.client.get, key), self.loop).result())
 
         def handle(message: troupe.Message) -> None:
             c.event(topic=message.topic, data=message.data, id=message.id)

@@ -51,7 +51,7 @@ class ChecksTest(unittest.TestCase):
 
     def test_both_clis_listings_give_the_same_tally(self) -> None:
         expected = {"count": 2, "bytes": 5, "key": workloads.encode("b"), "value": workloads.encode("XYZ")}
-        self.assertEqual(cli_clients.parse_entries(3, b"a\t1\tVW\nb\t2\tXYZ\n"), expected)
+        self.assertEqual(cli_clients.parse_entries(3, b"a\tVW\t1\nb\tXYZ\t2\n"), expected)
         self.assertEqual(cli_clients.parse_entries(2, b"a\nVW\nb\nXYZ\n"), expected)
 
 

@@ -34,9 +34,9 @@ def parse_value(printed: bytes) -> Json:
 
 
 def parse_entries(words_per_entry: int, printed: bytes) -> Json:
-    """An entry begins with its key and ends with its value, and neither contains white space."""
+    """An entry begins with its key and its value, and neither contains white space."""
     words = printed.split()
-    keys, values = words[::words_per_entry], words[words_per_entry - 1 :: words_per_entry]
+    keys, values = words[::words_per_entry], words[1::words_per_entry]
     return {"count": len(keys), "bytes": sum(map(len, values)), "key": encode(keys[-1]), "value": encode(values[-1])}
 
 

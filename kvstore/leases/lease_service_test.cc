@@ -143,6 +143,7 @@ TEST_F(LeaseServiceTest, RevokeDeletesMoreKeysThanATransactionHolds) {
   EXPECT_TRUE(described.more_keys());
   EXPECT_TRUE(Revoke(lease));
   EXPECT_THAT(Keys(), IsEmpty());
+  simulator_.RunFor(Milliseconds(100));  // Revoke does not wait for the shard records to go
   EXPECT_THAT(LeaseRows(), IsEmpty());
 }
 

@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"iter"
@@ -11,12 +12,15 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
-const maxScanMessageTimeout = 30 * time.Second
+const (
+	defaultPageSize       = 1000
+	maxScanMessageTimeout = 30 * time.Second
+)
 
 // ListOptions modifies List.
 type ListOptions struct {
 	KeysOnly bool
-	// PageSize is the number of entries per request. The default is 100, and the limit 1,000.
+	// PageSize is the number of entries per request. The default and the limit are 1,000.
 	PageSize uint32
 	// From is the lowest key, and all keys are below To. An empty one is no bound.
 	From, To string
@@ -24,23 +28,32 @@ type ListOptions struct {
 	Reverse bool
 }
 
-// List yields the keys with a prefix in byte order. It is not a snapshot. An error ends the sequence.
+// List yields the keys with a prefix in byte order. It is not a snapshot. An error ends the sequence. From the second
+// page on, it fetches the next page while the loop reads the current one.
 func (c *Client) List(ctx context.Context, prefix string, options ListOptions) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		request := &kvv1.ListRequest{
-			Prefix: []byte(prefix), KeysOnly: options.KeysOnly, PageSize: options.PageSize,
-			Range: keyRange(options.From, options.To, options.Reverse),
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		fetch := func(token string) (*kvv1.ListResponse, error) {
+			return unary(ctx, c, readOnly, kvv1.NewKvServiceClient, kvv1.KvServiceClient.List, &kvv1.ListRequest{
+				Prefix: []byte(prefix), KeysOnly: options.KeysOnly, PageSize: cmp.Or(options.PageSize, defaultPageSize),
+				Range: keyRange(options.From, options.To, options.Reverse), PageToken: token,
+			})
 		}
-		for {
-			page, err := unary(ctx, c, readOnly, kvv1.NewKvServiceClient, kvv1.KvServiceClient.List, request)
-			if err != nil {
-				yield(Entry{}, err)
+		page, err := fetch("")
+		for first := true; err == nil; first = false {
+			token := page.NextPageToken
+			next := func() (*kvv1.ListResponse, error) { return fetch(token) }
+			// Many readers want only the first page.
+			if !first && token != "" {
+				next = fetchAhead(ctx, next)
+			}
+			if !yieldEntries(page.Entries, yield) || token == "" {
 				return
 			}
-			if request.PageToken = page.NextPageToken; !yieldEntries(page.Entries, yield) || request.PageToken == "" {
-				return
-			}
+			page, err = next()
 		}
+		yield(Entry{}, err)
 	}
 }
 

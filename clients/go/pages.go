@@ -32,3 +32,26 @@ func paged[Item any, Token comparable](ctx context.Context,
 		}
 	}
 }
+
+// fetchAhead starts fetch, and returns a function that waits for its page. That function fetches again if the first
+// attempt had failed before it was called, because the failure may be long past, or if ctx has ended since.
+func fetchAhead[Page any](ctx context.Context, fetch func() (Page, error)) func() (Page, error) {
+	var page Page
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		page, err = fetch()
+	}()
+	return func() (Page, error) {
+		select {
+		case <-done:
+			if err != nil || ctx.Err() != nil {
+				return fetch()
+			}
+		default:
+			<-done
+		}
+		return page, err
+	}
+}

@@ -353,6 +353,34 @@ void callTests() {
     });
   });
 
+  test('a listing reads ahead from its second page, and repeats a page that failed before it was wanted', () async {
+    final (client, a, _) = await startCluster();
+    final entries = StreamIterator(client.kv.list(''));
+    Future<FakeCall> callFor(String token) async {
+      final call = await a.nextCall();
+      expect(call.request.string('page_token'), token);
+      return call;
+    }
+
+    for (final (token, next) in [('', '2'), ('2', '3'), ('3', '')]) {
+      final moved = entries.moveNext();
+      (await callFor(token)).reply({
+        'entries': [
+          {'key': base64.encode(utf8.encode('k$token'))},
+        ],
+        'next_page_token': next,
+      });
+      expect((await moved, entries.current.key), (true, 'k$token'));
+      if (token != '2') continue;
+      (await callFor('3')).fail(Code.permissionDenied);
+      // The reply to this call shows that the client has seen the failure.
+      final later = client.kv.get('k');
+      (await a.nextCall()).reply();
+      await later;
+    }
+    expect(await entries.moveNext(), false);
+  });
+
   test('publishes are batched in order, and an invalid one fails alone', () async {
     final (client, a, _) = await startCluster();
     Future<String> publish(String topic) =>
@@ -364,7 +392,7 @@ void callTests() {
       batches.add(call.request.list<Fields>('messages').map((each) => each.string('topic')).join(' '));
       batches.last.contains('bad') ? call.failCall(Code.invalidArgument, 'MALFORMED', 'NOT_DELIVERED') : call.reply();
     }
-    expect(batches, ['a', 'b bad c', 'b', 'bad c', 'bad', 'c']);
+    expect(batches, ['a b bad c', 'a b', 'bad c', 'bad', 'c']);
     expect(await results, ['ok', 'ok', 'failed', 'ok']);
   });
 

@@ -1,3 +1,4 @@
+import 'dart:async';
 import 'dart:convert';
 import 'dart:typed_data';
 
@@ -101,7 +102,8 @@ final class Kv<K> {
     return (await _caller.write('$_service/SetTtl', request, options)).uint64('version');
   }
 
-  /// The keys with a prefix, in byte order. It is not a snapshot, and the timeout applies to each page.
+  /// The keys with a prefix, in byte order. It is not a snapshot, and the timeout applies to each page. From the
+  /// second page on, it fetches the next page while the listener reads the current one.
   ///
   /// [from] is the lowest key, and all keys are below [to], also with [reverse]. An empty one is no bound.
   Stream<Entry<K>> list(
@@ -123,13 +125,19 @@ final class Kv<K> {
       'keys_only': keysOnly,
       'page_size': 1000,
     };
+    Future<Fields> read(String token) => _caller.call('$_service/List', {...request, 'page_token': token}, options);
     var token = '';
+    Future<Fields>? ahead;
     do {
-      final page = await _caller.call('$_service/List', {...request, 'page_token': token}, options);
+      final page = await (ahead ?? read(token));
+      final next = page.string('next_page_token');
+      // Many readers want only the first page. A page that fails before it is wanted is read again.
+      ahead = token.isEmpty || next.isEmpty ? null : read(next);
+      unawaited(ahead?.then<void>((_) {}, onError: (_) => ahead = null));
       for (final entry in page.list<Fields>('entries')) {
         yield Entry._(_fromBytes(entry.bytes('key')), entry);
       }
-      token = page.string('next_page_token');
+      token = next;
     } while (token.isNotEmpty);
   }
 

@@ -30,12 +30,13 @@ final class Publisher {
     final pending = _Pending(message, timeout);
     _queue.add(pending);
     _queuedBytes += pending.size;
-    if (!_flushing) unawaited(_flush());
+    // Messages that are published together share the first request too.
+    if (!_flushing) scheduleMicrotask(_flush);
+    _flushing = true;
     return pending.result.future;
   }
 
   Future<void> _flush() async {
-    _flushing = true;
     while (_queue.isNotEmpty) {
       final batch = [_queue.removeFirst()];
       var size = batch.first.size;

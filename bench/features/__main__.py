@@ -13,13 +13,13 @@ from pathlib import Path
 
 from overview import PAGE, write_to_page
 
-from .clients import CLIENTS, GO_CLIENTS, INTERFACES, PEERS
+from .clients import CLIENTS, GO_CLIENTS, INTERFACES, PEERS, Client
 from .jobs import WrongResult
 from .results import Row, compare
 from .runner import Runner
 from .tables import format_page_table, format_rows
-from .testbed import Testbed
-from .workloads import WORKLOADS
+from .testbed import Testbed, is_installed
+from .workloads import STAGES, WORKLOADS
 
 
 def names_among(known: Sequence[str]) -> Callable[[str], list[str]]:
@@ -58,22 +58,30 @@ def describe_machine(peers: Path) -> str:
     return f"{processors}, Linux {platform.release()}; compared with {', '.join(versions)}"
 
 
-def measure(arguments: argparse.Namespace, testbed: Testbed) -> list[Row]:
+def installed_interfaces(arguments: argparse.Namespace) -> list[Client]:
     selected = [CLIENTS[name] for name in arguments.interfaces] if arguments.interfaces else INTERFACES
-    if not testbed.is_installed(GO_CLIENTS["troupe"]):
+    if not is_installed(GO_CLIENTS["troupe"], arguments.peers):
         sys.exit("error: the benchmark needs the Go SDK's driver; install Go, and add --install-peers")
-    if missing := [each.name for each in selected + PEERS if not testbed.is_installed(each)]:
-        if arguments.write:
-            sys.exit(f"error: --write needs {', '.join(missing)}; add --install-peers")
+    missing = [each.name for each in selected + PEERS if not is_installed(each, arguments.peers)]
+    if missing and arguments.write:
+        sys.exit(f"error: --write needs {', '.join(missing)}; add --install-peers")
+    if missing:
         print(f"left out, because they are not installed: {', '.join(missing)}", file=sys.stderr)
-    interfaces = list(filter(testbed.is_installed, selected))
-    runner = Runner(testbed, rounds=1, divisor=10) if arguments.quick else Runner(testbed, arguments.rounds, divisor=1)
+    return [each for each in selected if each.name not in missing]
+
+
+def measure(arguments: argparse.Namespace) -> list[Row]:
+    interfaces = installed_interfaces(arguments)
+    rounds, divisor = (1, 10) if arguments.quick else (arguments.rounds, 1)
     rows = []
-    for workload in WORKLOADS:
-        if not arguments.only or workload.name in arguments.only:
-            began = time.monotonic()
-            rows += runner.measure(workload, interfaces)
-            print(f"{workload.name} ({time.monotonic() - began:.0f} s)", file=sys.stderr)
+    for stage in STAGES:
+        with ExitStack() as stack:
+            runner = Runner(Testbed(stack, arguments.programs, arguments.peers), rounds, divisor)
+            for workload in stage:
+                if not arguments.only or workload.name in arguments.only:
+                    began = time.monotonic()
+                    rows += runner.measure(workload, interfaces)
+                    print(f"{workload.name} ({time.monotonic() - began:.0f} s)", file=sys.stderr)
     return rows
 
 
@@ -82,8 +90,7 @@ def main() -> None:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     try:
-        with ExitStack() as stack:
-            comparisons = compare(measure(arguments, Testbed(stack, arguments.programs, arguments.peers)))
+        comparisons = compare(measure(arguments))
     except WrongResult as error:
         sys.exit(f"error: {error}")
     print(format_rows(comparisons))

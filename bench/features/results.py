@@ -33,8 +33,8 @@ class Samples(NamedTuple):
         return servers, statistics.median(each.client_cpu / each.items for each in self.large)
 
     def growth(self) -> float:
-        """The CPU time of the large input over that of the small one."""
-        small, large = (statistics.median(each.server_cpu + each.client_cpu for each in runs) for runs in self)
+        """The CPU time of the large input over that of the small one. Noise only adds, so the least counts."""
+        small, large = (min(each.server_cpu + each.client_cpu for each in runs) for runs in self)
         return large / small
 
 

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from .clients import GO_CLIENTS, Client, peer_of
 from .jobs import Interface, Job, Output, Script, WrongResult
 from .results import Row, Sample, Samples
-from .testbed import Testbed
+from .testbed import Testbed, is_installed
 from .workloads import STOCK, STOCK_KEYS, Workload, keys_of, write_all
 
 DEADLINE_SECONDS = 120
@@ -40,7 +40,8 @@ class Runner:
         sizes = {each: self._large_size(workload, each) for each in peers}
         samples = {(client, sizes[each]): Samples([], []) for each in peers for client in (each, peers[each]) if client}
         for client, size in samples:
-            self._sample(workload, client, size // 10)  # warms up
+            # This run warms up. Node.js needs more of that, because it compiles the code that is used most.
+            self._sample(workload, client, size if client.name == "typescript" else size // 10)
         for _ in range(self._rounds):
             for (client, size), each in samples.items():
                 each.small.append(self._sample(workload, client, size // 10))
@@ -53,7 +54,7 @@ class Runner:
 
     def _installed_peer(self, interface: Client, workload: Workload) -> Client | None:
         peer = peer_of(interface, workload.peer)
-        return peer if peer and self._testbed.is_installed(peer) else None
+        return peer if peer and is_installed(peer, self._testbed.peers) else None
 
     def _large_size(self, workload: Workload, interface: Client) -> int:
         size = workload.cli_size if interface.name == "cli" and workload.cli_size else workload.size

@@ -14,22 +14,23 @@ from .systems import System, start_etcd, start_nats, start_troupe
 PEER_PROGRAMS = {"troupe": [], "etcd": ["etcd_peer", "etcdctl_peer"], "nats": ["nats_peer"]}
 
 
+def is_installed(client: Client, peers: Path) -> bool:
+    programs = [*client.driver[:1], GO_CLIENTS[client.system].driver[0], *PEER_PROGRAMS[client.system]]
+    return all((peers / program).exists() for program in programs)
+
+
 class Testbed:
     def __init__(self, stack: ExitStack, programs: Path, peers: Path) -> None:
-        self._stack, self._programs, self._peers = stack, programs, peers
+        self._stack, self._programs, self.peers = stack, programs, peers
         self._directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="troupe-bench-")))
         self._systems: dict[str, System] = {}
         self._interfaces: dict[str, Interface] = {}
-
-    def is_installed(self, client: Client) -> bool:
-        programs = [*client.driver[:1], GO_CLIENTS[client.system].driver[0], *PEER_PROGRAMS[client.system]]
-        return all((self._peers / program).exists() for program in programs)
 
     def system(self, name: str) -> System:
         if name not in self._systems:
             start = {"troupe": start_troupe, "etcd": start_etcd, "nats": start_nats}[name]
             self._systems[name] = start(
-                self._stack, self._directory, self._programs if name == "troupe" else self._peers
+                self._stack, self._directory, self._programs if name == "troupe" else self.peers
             )
         return self._systems[name]
 
@@ -43,7 +44,7 @@ class Testbed:
             case "cli":
                 return Cli(self._programs / "troupe", f"--endpoint={','.join(system.endpoints)}", troupe_invocation)
             case "etcdctl":
-                return Cli(self._peers / "etcdctl_peer", f"--endpoints={system.endpoints[0]}", etcdctl_invocation)
+                return Cli(self.peers / "etcdctl_peer", f"--endpoints={system.endpoints[0]}", etcdctl_invocation)
             case "http":
                 return Http(system.http_endpoints[0], call_troupe)
             case "gateway":
@@ -51,4 +52,4 @@ class Testbed:
         program, *arguments = client.driver
         # Dart's SDK speaks WebSocket.
         endpoints = system.http_endpoints if client.name == "dart" else system.endpoints
-        return Driver(self._stack, [self._peers / program, *arguments], endpoints)
+        return Driver(self._stack, [self.peers / program, *arguments], endpoints)

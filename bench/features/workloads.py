@@ -291,19 +291,12 @@ class Workload(NamedTuple):
     reads_stock: bool = False
 
 
-WORKLOADS = [
+SMALL_REQUESTS = [
     Workload("get", "Get, one caller", partial(gets, 1), 300, "etcd", cli_size=10, reads_stock=True),
     Workload("get_64", "Get, 64 callers", partial(gets, 64), 3200, "etcd", reads_stock=True),
     Workload("set", "Set, one caller", partial(sets, 1), 200, "etcd", cli_size=10),
     Workload("set_64", "Set, 64 callers", partial(sets, 64), 1920, "etcd"),
-    Workload("large_value", "Set and get 1 MB", large_values, 1_000_000, "etcd"),
-    Workload("batch_get", "Get keys in batches of 1,000", batch_gets, 10_000, "etcd", reads_stock=True),
-    Workload("batch_write", "Set keys in batches of 1,000", batch_writes, 10_000, "etcd"),
     Workload("txn", "Create two keys in a transaction, 64 callers", transactions, 640, "etcd"),
-    Workload("list", "List 100,000 keys", listing, STOCK_KEYS, "etcd", reads_stock=True),
-    Workload("scan", "Scan 100,000 keys", partial(listing, scan=True), STOCK_KEYS, "etcd", reads_stock=True),
-    Workload("count", "Count 100,000 keys", counting, STOCK_KEYS, "etcd", reads_stock=True),
-    Workload("delete_prefix", "Delete a prefix of 20,000 keys", prefix_delete, 20_000, "etcd"),
     Workload("lease", "Grant a lease, attach a key, revoke", leases, 50, "etcd"),
     Workload("lock", "Take and release a lock", partial(locks, 1, 1), 100, "etcd"),
     Workload("lock_32", "Take and release 32 locks, 32 callers", partial(locks, 32, 32), 640, "etcd"),
@@ -319,8 +312,23 @@ WORKLOADS = [
     Workload("tasks", "Submit and run tasks, in batches of 100", tasks, 2000),
     Workload("state_get", "Read a state pool, one caller", state_gets, 200, cli_size=10),
     Workload("state_update", "Update a state pool, 64 callers", state_updates, 1280),
-    # These come last, because a shard that has been watched stores each later write twice.
     Workload("lock_queue", "Take and release one lock, 8 callers", partial(locks, 8, 1), 80, "etcd"),
     Workload("watch", "Open a watch, get one event, close", short_watches, 50, "etcd"),
+]
+MANY_KEYS = [
+    Workload("batch_get", "Get keys in batches of 1,000", batch_gets, 10_000, "etcd", reads_stock=True),
+    Workload("list", "List 100,000 keys", listing, STOCK_KEYS, "etcd", reads_stock=True),
+    Workload("scan", "Scan 100,000 keys", partial(listing, scan=True), STOCK_KEYS, "etcd", reads_stock=True),
+    Workload("count", "Count 100,000 keys", counting, STOCK_KEYS, "etcd", reads_stock=True),
+    Workload("batch_write", "Set keys in batches of 1,000", batch_writes, 10_000, "etcd"),
+    Workload("delete_prefix", "Delete a prefix of 20,000 keys", prefix_delete, 20_000, "etcd"),
     Workload("watch_events", "Set keys in batches, and watch them", watched_writes, 10_000, "etcd"),
 ]
+LARGE_VALUES = [
+    Workload("large_value", "Set and get 1 MB", large_values, 1_000_000, "etcd"),
+]
+
+# Each stage gets new clusters, because the compactions after heavy writes would slow the workloads that follow.
+# Within a stage, watches come last, because a shard that has been watched stores each later write twice.
+STAGES = [SMALL_REQUESTS, MANY_KEYS, LARGE_VALUES]
+WORKLOADS = [workload for stage in STAGES for workload in stage]

@@ -249,7 +249,7 @@ func (d *driver) run(c command) object {
 func main() {
 	d := &driver{output: json.NewEncoder(os.Stdout)}
 	lines := bufio.NewScanner(os.Stdin)
-	lines.Buffer(nil, 16<<20)
+	lines.Buffer(nil, 32<<20)
 	for lines.Scan() {
 		switch c := decode[command](lines.Bytes()); c.Op {
 		case "load", "play", "flush":

@@ -76,10 +76,11 @@ class KeyCalls:
         timeout: Duration | None,
         check: Check[R] | None = None,
         on_renewal: Callable[[], None] | None = None,
+        value_size: int = 0,
     ) -> R:
         """Calls with a new request ID, which all attempts share unless a node refuses it."""
         with self._connection.request_ids.assign(request.request_id, on_renewal) as write_id:
-            return await self.call(rpc, key, request, timeout, check, write_id)
+            return await self.call(rpc, key, request, timeout, check, write_id, value_size)
 
     async def call(
         self,
@@ -89,6 +90,7 @@ class KeyCalls:
         timeout: Duration | None,
         check: Check[R] | None = None,
         write_id: WriteId | None = None,
+        value_size: int = 0,
     ) -> R:
         connection = self._connection
         # The calls in a session cannot have trace contexts of their own.
@@ -100,7 +102,8 @@ class KeyCalls:
             # The sessions stay with the parent of a fork.
             self._start_over()
         leader = self._routes.leader_of(key)
-        if request.ByteSize() > _MAX_STREAMED_BYTES:
+        # Protobuf measures a request by encoding it, which would copy a large value once more.
+        if value_size > _MAX_STREAMED_BYTES or request.ByteSize() > _MAX_STREAMED_BYTES:
             return attempts.conclude(await connection.retry(attempts, first=self._endpoint_of(leader)))
         if leader and leader.address != connection.endpoints[connection.node] and (session := leader.session()):
             return attempts.conclude(await self._try_leader_first(leader, session, rpc.kind, attempts))

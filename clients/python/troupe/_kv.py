@@ -42,7 +42,7 @@ class Entry:
     lease: int
 
     def __init__(self, key: bytes, value: bytes, version: int, ttl: float | None, lease: int) -> None:
-        # The generated constructor of a frozen class is three times as slow, which would dominate a long listing.
+        # The generated constructor of a frozen class is much slower, and would dominate a long listing.
         fields = self.__dict__
         fields["key"] = key
         fields["value"] = value
@@ -183,14 +183,15 @@ class KeyValue:
         timeout: Duration | None = None,
     ) -> int:
         """Returns the key's new version. Raises FailedPreconditionError if the condition does not hold."""
+        key, value = to_bytes(key, "key"), to_bytes(value, "value")
         request = kv_pb2.SetRequest(
-            key=to_bytes(key, "key"),
-            value=to_bytes(value, "value"),
+            key=key,
+            value=value,
             ttl_ms=to_millis(ttl),
             lease=lease,
             condition=to_condition(if_exists, if_version, if_value),
         )
-        return (await self._key_calls.write(_SET, request.key, request, timeout)).version
+        return (await self._key_calls.write(_SET, key, request, timeout, value_size=len(value))).version
 
     async def delete(
         self,

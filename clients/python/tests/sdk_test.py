@@ -162,7 +162,7 @@ class RetryTest(ScriptedNode):
     async def test_a_write_is_not_retried_after_the_machine_was_suspended(self):
         async def answer(requests, context):
             if len(requests) == 1:
-                self.enterContext(mock.patch("time.time", return_value=time.time() + 3600))
+                self.enterContext(mock.patch("troupe._clock.wall", return_value=time.time() + 3600))
                 await fail(context, "DEADLINE_EXCEEDED")
             return kv_pb2.SetResponse()
 
@@ -179,7 +179,7 @@ class RetryTest(ScriptedNode):
 
         async def connect_and_suspend(*arguments):
             if requests:
-                self.enterContext(mock.patch("time.time", return_value=time.time() + 3600))
+                self.enterContext(mock.patch("troupe._clock.wall", return_value=time.time() + 3600))
             return await connect(*arguments)
 
         requests, connect = self.serve("Set", kv_pb2.SetRequest, answer), Connection.channel
@@ -191,7 +191,7 @@ class RetryTest(ScriptedNode):
     async def test_only_an_ask_with_a_key_is_repeated_after_a_minute(self):
         async def answer(requests, context):
             if len(requests) < 3:
-                self.enterContext(mock.patch("time.time", return_value=time.time() + 61))
+                self.enterContext(mock.patch("troupe._clock.wall", return_value=time.time() + 61))
                 await fail(context, "DEADLINE_EXCEEDED", CallError.TIMEOUT, CallError.MAYBE_DELIVERED)
             return actor_pb2.Reply(json=str(context.time_remaining()))
 
@@ -336,7 +336,7 @@ class ScanTest(ScriptedNode):
     async def test_a_snapshot_scan_does_not_wait_forever_for_a_silent_node(self):
         scan = self.client.scan(snapshot=True, timeout=30)
         await anext(scan)
-        self.enterContext(mock.patch("troupe._scan.time", monotonic=mock.Mock(side_effect=itertools.count(0, 30))))
+        self.enterContext(mock.patch("troupe._scan._clock", now=mock.Mock(side_effect=itertools.count(0, 30))))
         with self.assertRaises(troupe.AbortedError):
             await anext(scan)
 
@@ -451,11 +451,9 @@ class LeaseTest(ScriptedNode):
             await self.client.lock("job", lease=7)
 
     async def test_a_lock_with_the_lease_0_owns_a_new_one(self):
-        async def grant(requests, _):
-            return coordination_pb2.GrantLeaseResponse(lease=len(requests), ttl_ms=100_000)
-
-        async def acquire(*_):
-            return coordination_pb2.AcquireLockResponse(acquired=True, entry={"key": b"k", "token": 7})
+        async def acquire(requests, _):
+            entry = {"key": b"k", "token": 7, "lease": len(requests)}
+            return coordination_pb2.AcquireLockResponse(acquired=True, entry=entry)
 
         async def end(*_):
             return coordination_pb2.RevokeLeaseResponse()
@@ -464,7 +462,6 @@ class LeaseTest(ScriptedNode):
             with troupe.Client(self.endpoint, timeout=30) as client:
                 client.lock("job", lease=0).release()
 
-        self.serve("Grant", coordination_pb2.GrantLeaseRequest, grant)
         self.serve("Acquire", coordination_pb2.AcquireLockRequest, acquire)
         self.serve("Release", coordination_pb2.ReleaseLockRequest, end)
         revoked = self.serve("Revoke", coordination_pb2.RevokeLeaseRequest, end)

@@ -4,7 +4,6 @@ import asyncio
 import copy
 import math
 import os
-import time
 import uuid
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Self
@@ -110,10 +109,8 @@ class AsyncClient(KeyValue):
         if lease and not isinstance(lease, AsyncLease):
             raise InvalidArgumentError("lease must be what client.lease() returned, so that its loss can be noticed")
         name, value = to_bytes(name, "name"), to_bytes(value, "value")
-        give_up = time.monotonic() + max(to_seconds(wait, "wait"), 0)
-        budget = self._connection.budget(timeout)
-        holder = lease or await self.lease(ttl, timeout=timeout)
-        return await AsyncLock(self._connection, name, holder, not lease)._acquire(value, give_up, budget)
+        holder = lease or to_seconds(ttl, "ttl")
+        return await _coordination.lock(self._connection, name, value, holder, to_seconds(wait, "wait"), timeout)
 
     async def observe(self, name: Data, *, timeout: Duration | None = None) -> AsyncFeed[Holder]:
         """Gives the lock's holder now and after each change, through any outage. It may skip one that did not last."""

@@ -5,15 +5,16 @@ import contextlib
 import math
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Self
 
+from . import _clock
 from ._connection import SPARE_INTERVAL, SPARE_LIFETIME, Connection, Rpc
 from ._encoding import Duration, to_millis, to_seconds
 from ._fork import Owner
 from ._proto import coordination_pb2 as pb
 from ._proto import kv_pb2
-from ._request_ids import RequestIds
+from ._request_ids import RequestIds, WriteId
 from ._retry import Retry, pauses
 from ._streams import log
 from .errors import (
@@ -41,6 +42,8 @@ _LOCK_POLL = 3.0
 _MAX_CHECK_INTERVAL = 2.0
 _MAX_SHARED_PLACE_PAUSE = 0.5
 _MAX_ORPHANS = 1024
+# A failed call waits this long for its place to be given up, in case the program ends next.
+_LEAVING_WAIT = 0.1
 # The rest of a TTL allows for clocks that run at different rates, and gives a holder time to stop.
 _TRUSTED_SHARE = 0.9
 _UNANSWERED = (UnavailableError, DeadlineExceededError, UnknownOutcomeError)
@@ -55,7 +58,7 @@ _PLACE_IN_USE = (
 def _now() -> float:
     """Includes the time for which the machine was suspended, where the system can tell."""
     clock = getattr(time, "CLOCK_BOOTTIME", None)
-    return time.monotonic() if clock is None else time.clock_gettime(clock)
+    return _clock.now() if clock is None else time.clock_gettime(clock)
 
 
 class Claim:
@@ -99,9 +102,6 @@ class Claim:
     def _keep(self, interval: float) -> None:
         self._keeper = self._connection.spawn_lasting(self._confirm_every(interval))
         self._keeper.add_done_callback(lambda _: self._lose())
-        if interval < math.inf and len(self._connection.endpoints) == 1:
-            hedger = self._connection.spawn(self._hedge_while_overdue())
-            self._keeper.add_done_callback(lambda _: hedger.cancel())
 
     def _lose(self) -> None:
         self._lost.set()
@@ -116,6 +116,11 @@ class Claim:
         raise NotImplementedError
 
     async def _confirm_every(self, interval: float) -> None:
+        # Most locks are released before their first confirmation, so the hedging starts only then.
+        await asyncio.sleep(min(self._confirmed + interval - _now(), self._time_left()))
+        if self._keeper and interval < math.inf and len(self._connection.endpoints) == 1:
+            hedger = self._connection.spawn(self._hedge_while_overdue())
+            self._keeper.add_done_callback(lambda _: hedger.cancel())
         while True:
             await asyncio.sleep(min(self._confirmed + interval - _now(), self._time_left()))
             sent, left = _now(), self._time_left()
@@ -181,6 +186,23 @@ class AsyncLease(Claim):
 
 
 async def grant(connection: Connection, ttl: float, keep_alive: bool, timeout: Duration | None) -> AsyncLease:
+    request = pb.GrantLeaseRequest(ttl_ms=to_millis(ttl, "ttl"))
+
+    async def send(left: float) -> tuple[int, float]:
+        response = await connection.write(_GRANT, request, left)
+        return response.lease, response.ttl_ms / 1000
+
+    return await _new_lease(connection, send, ttl, keep_alive, timeout)
+
+
+async def _new_lease(
+    connection: Connection,
+    send: Callable[[float], Awaitable[tuple[int, float]]],
+    ttl: float,
+    keep_alive: bool,
+    timeout: Duration | None,
+) -> AsyncLease:
+    """`send` takes a timeout, asks for a lease, and returns its ID and its TTL."""
     left = connection.budget(timeout)
     give_up, lease = _now() + left, 0
     while left > 0:
@@ -189,8 +211,7 @@ async def grant(connection: Connection, ttl: float, keep_alive: bool, timeout: D
             if lease:
                 await connection.call(_KEEP_ALIVE, pb.KeepLeaseAliveRequest(lease=lease), left)
             else:
-                response = await connection.write(_GRANT, pb.GrantLeaseRequest(ttl_ms=to_millis(ttl, "ttl")), left)
-                lease, ttl = response.lease, response.ttl_ms / 1000
+                lease, ttl = await send(left)
         except NotFoundError:
             lease = 0
         # The TTL counts from when the request was sent, so after a slow answer the lease is renewed at once.
@@ -200,20 +221,75 @@ async def grant(connection: Connection, ttl: float, keep_alive: bool, timeout: D
     raise DeadlineExceededError(f"the cluster answers too slowly for a lease of {ttl:g} s; use a longer ttl")
 
 
+class _JoinWithNewLease:
+    """Joins a lock's queue and gets a lease for that place, in one write."""
+
+    def __init__(self, connection: Connection, name: bytes, value: bytes, ttl: float) -> None:
+        self._connection = connection
+        self._request = pb.AcquireLockRequest(name=name, value=value, lease_ttl_ms=to_millis(ttl, "ttl"))
+        self._response: pb.AcquireLockResponse | None = None
+        self._id: WriteId | None = None
+        self._ids_in_use = contextlib.ExitStack()
+
+    async def run(self, timeout: float) -> tuple[AsyncLease, pb.AcquireLockResponse]:
+        ttl = self._request.lease_ttl_ms / 1000
+        try:
+            lease = await _new_lease(self._connection, self._send, ttl, True, timeout)
+        except (Exception, asyncio.CancelledError) as error:
+            if self._response or isinstance(error, UnknownOutcomeError | asyncio.CancelledError):
+                with contextlib.suppress(ClosedError):
+                    leaving = self._connection.spawn(self._leave(self._ids_in_use.pop_all()))
+                    await asyncio.wait([leaving], timeout=_LEAVING_WAIT)
+            raise
+        finally:
+            self._ids_in_use.close()
+        assert self._response
+        return lease, self._response
+
+    async def _send(self, timeout: float) -> tuple[int, float]:
+        self._response = None
+        self._id = self._ids_in_use.enter_context(self._connection.request_ids.assign(self._request.request_id))
+        self._response = await self._connection.call(_ACQUIRE, self._request, timeout, write_id=self._id)
+        return self._response.entry.lease, self._request.lease_ttl_ms / 1000
+
+    async def _leave(self, ids_in_use: contextlib.ExitStack) -> None:
+        """If this fails, the place ends when its lease expires."""
+        with ids_in_use, contextlib.suppress(TroupeError):
+            # An unanswered request may have joined, or may still do so. Completing it gives the lease's ID.
+            joined = self._response or await self._connection.call(_ACQUIRE, self._request, None, write_id=self._id)
+            await self._connection.call(_REVOKE, pb.RevokeLeaseRequest(lease=joined.entry.lease), None)
+
+
+async def lock(
+    connection: Connection, name: bytes, value: bytes, lease: AsyncLease | float, wait: float, timeout: Duration | None
+) -> "AsyncLock":
+    """`lease` is the caller's lease, or the TTL of a new one."""
+    give_up = _clock.now() + max(wait, 0)
+    budget = connection.budget(timeout)
+    joined = None
+    if not isinstance(lease, AsyncLease):
+        lease, joined = await _JoinWithNewLease(connection, name, value, lease).run(budget)
+    return await AsyncLock(connection, name, lease, joined)._acquire(value, give_up, budget)
+
+
 class AsyncLock(Claim):
     """A lock, held while `alive` is true. To fence a write, compare the version of `key` with `token`."""
 
-    def __init__(self, connection: Connection, name: bytes, lease: AsyncLease, owns_lease: bool) -> None:
+    def __init__(
+        self, connection: Connection, name: bytes, lease: AsyncLease, joined: pb.AcquireLockResponse | None
+    ) -> None:
+        """`joined` is the answer that has granted the lease, if that is the lock's own."""
         super().__init__(connection, lease._ttl, _now())
         self.lease = lease
-        self.key = b""
-        self.token = 0
+        self.key = joined.entry.key if joined else b""
+        self.token = joined.entry.token if joined else 0
         self._name = name
         self._queue = name if b"{" in name else b"{%b}" % name
-        self._owns_lease = owns_lease
+        self._joined = joined
+        self._owns_lease = joined is not None
         # The token of the lease's place, while another user of the lease has that.
         self._foreign_token = 0
-        self._request = pb.AcquireLockRequest(name=name, lease=lease.id)
+        self._request = pb.AcquireLockRequest(name=name, lease=lease.id, token=self.token)
         # All polls for one place have one ID, so that a delayed one cannot join the queue again after a release. It has
         # a client ID of its own, because it may stay in use for longer than the client's other IDs.
         self._id = RequestIds().assign(self._request.request_id, self._forget_answer)
@@ -267,15 +343,16 @@ class AsyncLock(Claim):
         self._request.value = value
 
         def limit(hold: float = 0) -> float:
-            return max(0.001, min(hold, give_up - time.monotonic()) + budget)
+            return max(0.001, min(hold, give_up - _clock.now()) + budget)
 
         await self._settle_orphans(limit)
         backoff = pauses(1)
         answered = False
         try:
-            acquired, answered = await self._join(limit), True
+            acquired = self._joined.acquired if self._joined else await self._join(limit)
+            answered = True
             while not acquired and self.lease.alive:
-                if (hold := min(give_up - time.monotonic(), _LOCK_POLL)) <= 0:
+                if (hold := min(give_up - _clock.now(), _LOCK_POLL)) <= 0:
                     if self._foreign_token:
                         raise DeadlineExceededError(_PLACE_IN_USE.format(self._name))
                     raise DeadlineExceededError(f"the lock {self._name!r} is still held by another lease")
@@ -347,14 +424,14 @@ class AsyncLock(Claim):
     async def _settle(self, timeout: Duration | None) -> None:
         """Releases the lease's place if a node has shown it to be this attempt's."""
         budget = self._connection.budget(timeout)
-        deadline = time.monotonic() + budget
+        deadline = _clock.now() + budget
         if not self._answered:
             # An unanswered request could join after the release. Completing it makes it a duplicate.
             with contextlib.suppress(NotFoundError, InvalidArgumentError):
                 await self._poll(0, budget)
         if self.token:
             request = pb.ReleaseLockRequest(name=self._name, lease=self.lease.id, token=self.token)
-            await self._connection.call(_RELEASE, request, max(0.001, deadline - time.monotonic()))
+            await self._connection.call(_RELEASE, request, max(0.001, deadline - _clock.now()))
 
     async def _leave(self, timeout: Duration | None) -> None:
         await (self.lease.revoke(timeout=timeout) if self._owns_lease else self._settle(timeout))

@@ -78,16 +78,15 @@ Task<WriteOutcome> LeaseTable::Write(std::optional<ShardId> shard, WriteKey writ
 Task<LeaseTable::WrittenAndScanned> LeaseTable::WriteAndScan(std::optional<ShardId> shard, WriteKeys request,
                                                              ScanShard scan, Instant deadline) const {
   Future<std::vector<WriteOutcome>> writing = Send(shard, std::move(request), deadline);
-  scan.after_proposals = true;
+  const ScanShard first = AfterOwnWrite(scan);
   Future<ScanResult> scanning =
-      shard.has_value() ? router_.Scan(*shard, scan, deadline - Now()) : router_.ScanByTag(scan, deadline - Now());
+      shard.has_value() ? router_.Scan(*shard, first, deadline - Now()) : router_.ScanByTag(first, deadline - Now());
   absl::StatusOr<std::vector<WriteOutcome>> outcomes = co_await std::move(writing);
   if (!outcomes.ok()) co_return outcomes.status();
   WrittenAndScanned result;
   result.outcome = std::move(outcomes->front());
   result.page = co_await std::move(scanning);
   if (!result.page.ok() || result.page->revision < result.outcome.revision) {
-    scan.after_proposals = false;
     result.page = co_await ScanWithRetry(router_, shard, scan, deadline);
   }
   co_return std::move(result);

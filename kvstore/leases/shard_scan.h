@@ -20,6 +20,14 @@ inline constexpr std::optional<ShardId> kShardOfTag = std::nullopt;
 // wake at once.
 Task<ScanResult> ScanWithRetry(Router& router, std::optional<ShardId> shard, ScanShard scan, Instant deadline);
 
+// Makes a scan that is sent right after a write wait for that write, in place of a quorum of its own. The result is as
+// new as the caller needs only if it has reached the write's revision.
+inline ScanShard AfterOwnWrite(ScanShard scan) {
+  scan.after_proposals = true;
+  scan.freshness.min_revision = 1;
+  return scan;
+}
+
 }  // namespace troupe
 
 #endif  // TROUPE_KVSTORE_LEASES_SHARD_SCAN_H_

@@ -33,18 +33,20 @@ void AddEntries(std::string_view name, std::vector<KeyRecord> records, std::vect
   if (queue.size() > kMaxEntriesRead) queue.resize(kMaxEntriesRead);
 }
 
-Task<QueueListing> ListQueue(Router& router, std::string name, Instant deadline) {
+Task<QueueListing> ListQueue(Router& router, std::string name, QueueReader::Mode mode, Instant deadline) {
   ScanShard scan{.request = {.prefix = LockPrefix(name),
                              .max_entries = kMaxPageEntries,
                              .max_bytes = kMaxPageBytes,
                              .max_value_bytes = kMaxLockValueBytes},
                  .after_proposals = true};
+  if (mode == QueueReader::Mode::kAfterOwnWrite) scan = AfterOwnWrite(std::move(scan));
   QueueListing listing;
   while (true) {
     absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router, kShardOfTag, scan, deadline);
     if (!page.ok()) co_return page.status();
     if (!scan.request.after.has_value()) listing.queue.revision = page->revision;
     listing.last_revision = page->revision;
+    scan.freshness = {};  // no page may be older than the one before it
     if (page->more) scan.request.after = page->entries.back().key;
     AddEntries(name, std::move(page->entries), listing.queue.entries);
     if (!page->more) co_return std::move(listing);
@@ -54,9 +56,9 @@ Task<QueueListing> ListQueue(Router& router, std::string name, Instant deadline)
 // Pages are read at different revisions. An entry that is older than the first page cannot have missed a predecessor
 // that outlived the listing, so it holds the lock if it has outlived the listing, too. If none was found, each entry of
 // the first revision has left, though another may have joined behind the scan: that is a stale "free", never a grant.
-Task<QueueReader::Result> ReadLockQueue(Router& router, std::string name, Instant deadline) {
+Task<QueueReader::Result> ReadLockQueue(Router& router, std::string name, QueueReader::Mode mode, Instant deadline) {
   while (true) {
-    absl::StatusOr<QueueListing> listing = co_await ListQueue(router, name, deadline);
+    absl::StatusOr<QueueListing> listing = co_await ListQueue(router, name, mode, deadline);
     if (!listing.ok()) co_return listing.status();
     QueueReader::Result queue = std::make_shared<LockQueue>(std::move(listing->queue));
     if (queue->entries.empty() || queue->revision == listing->last_revision) co_return std::move(queue);
@@ -78,7 +80,7 @@ bool IsLockEntry(std::string_view name, std::string_view key, uint64_t lease) {
 Future<QueueReader::Result> QueueReader::Read(const std::string& name, Instant deadline) {
   // The router explains an outage just before a read's deadline, so each caller then needs a read of its own.
   if (router_.routes().LeaderOf(router_.map().ShardOf(LockPrefix(name))) == raft::kNobody)
-    return runner_.Start(ReadLockQueue(router_, name, deadline), deadline);
+    return runner_.Start(ReadLockQueue(router_, name, mode_, deadline), deadline);
   auto [queue, reply] = MakeFuture<Result>(router_.executor(), deadline);
   ReleasableMutexLock lock(mutex_);
   const bool idle = !waiting_.contains(name);
@@ -104,7 +106,7 @@ void QueueReader::ReadNext(const std::string& name) {
     ReadNext(name);
     for (Reply<Result>& caller : callers) caller(queue);
   };
-  runner_.Start(ReadLockQueue(router_, name, deadline), deadline).Then(std::move(finish));
+  runner_.Start(ReadLockQueue(router_, name, mode_, deadline), deadline).Then(std::move(finish));
 }
 
 }  // namespace troupe

@@ -40,9 +40,12 @@ class QueueReader {
  public:
   using Result = std::shared_ptr<const LockQueue>;
 
-  QueueReader(ActorSystem& system, Router& router, size_t max_locks) : router_(router), runner_(system, max_locks) {}
+  enum class Mode { kLinearizable, kAfterOwnWrite };  // see AfterOwnWrite in ../leases/shard_scan.h
 
-  // Linearizable. It usually also sees a write that this node has just sent (ScanShard::after_proposals).
+  QueueReader(ActorSystem& system, Router& router, size_t max_locks, Mode mode)
+      : router_(router), mode_(mode), runner_(system, max_locks) {}
+
+  // It usually also sees a write that this node has just sent (ScanShard::after_proposals).
   Future<Result> Read(const std::string& name, Instant deadline);
 
  private:
@@ -51,6 +54,7 @@ class QueueReader {
   void ReadNext(const std::string& name);
 
   Router& router_;
+  const Mode mode_;
   const TaskRunner runner_;
   Mutex mutex_;
   // A lock has an entry while it is being read.

@@ -163,7 +163,8 @@ class LockService::Calls {
         leases_(leases),
         watch_(watch),
         max_waiters_(max_waiters),
-        reader_(cluster.system(), kv.router(), max_waiters + kMaxWorkingCalls),
+        reader_(cluster.system(), kv.router(), max_waiters + kMaxWorkingCalls, QueueReader::Mode::kLinearizable),
+        reader_after_grant_(cluster.system(), kv.router(), kMaxWorkingCalls, QueueReader::Mode::kAfterOwnWrite),
         lingering_(cluster.system(), kMaxWaiters),
         runner_(cluster.system(), max_waiters + kMaxWorkingCalls) {}
 
@@ -299,7 +300,9 @@ class LockService::Calls {
       co_return std::move(again);
     }
     Future<Joined> joining = Join(request, times.deadline);
-    Future<QueueReader::Result> reading = reader_.Read(request.name(), times.read_until);
+    // A waiter's later polls repeat its first request, so the revision of their write may be long past.
+    QueueReader& reader = request.lease_ttl_ms() != 0 ? reader_after_grant_ : reader_;
+    Future<QueueReader::Result> reading = reader.Read(request.name(), times.read_until);
     const absl::StatusOr<Joined> written = co_await std::move(joining);
     if (!written.ok()) co_return AsRefusal(written.status());
     joined = *written;
@@ -435,6 +438,7 @@ class LockService::Calls {
   // A waiter repeats its request every few seconds. This has its `own_token`, so that waiting costs no writes.
   RecentCache<JoinId, uint64_t> waiting_joins_;
   QueueReader reader_;
+  QueueReader reader_after_grant_;
   const TaskRunner lingering_;
   const TaskRunner runner_;
 };

@@ -366,11 +366,12 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
   if (replica::kShardScans.IsFull(p.reads.scans() + p.reader.running_scans(), kMaxScans * host_.scale.requests, shard_))
     return reply(replica::BusyError(shard_));
   // A view never changes, so its holder need not lead any more.
-  if (scan.view != 0 || p.IsFresh(scan.freshness, context.Now())) {
+  if (scan.view != 0 || (!scan.after_proposals && p.IsFresh(scan.freshness, context.Now()))) {
     const raft::Term term = p.raft.has_value() ? p.raft->term() : raft::Term();
     return p.reader.Scan(std::move(scan), std::move(reply), term, context, ReadErrorHandler(context));
   }
-  if (!scan.freshness.linearizable() && !p.leads()) return reply(replica::TooStaleError(shard_));
+  if (!scan.freshness.linearizable() && !scan.after_proposals && !p.leads())
+    return reply(replica::TooStaleError(shard_));
   if (!p.leads()) p.Wake();
   p.reads.Add(std::move(scan), std::move(reply));
   Advance(context);

@@ -516,7 +516,7 @@ Future<ListenerAnswer> Router::CallListener(ListenerCall call, Duration timeout)
 
 Future<ScanResult> Router::Scan(ShardId shard, ScanShard scan, Duration timeout) {
   if (!routes_.knows_shards()) return ResolvedFuture<ScanResult>(ShardsUnknown());
-  if (!scan.freshness.linearizable()) return AskAnyCopy(shard, std::move(scan), timeout);
+  if (!scan.freshness.linearizable() && !scan.after_proposals) return AskAnyCopy(shard, std::move(scan), timeout);
   const uint64_t view = scan.view;
   return AskHolderOrLeader(shard, view, std::move(scan), timeout);
 }

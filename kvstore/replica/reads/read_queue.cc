@@ -73,6 +73,14 @@ std::optional<ReadQueue::SharedRound> ReadQueue::RequestReadIndex(raft::Raft& ra
     return std::nullopt;
   }
   waiting_.last_proposed = raft.log().last_index();
+  // Such a scan needs no round: the write that it follows has a quorum, and its caller compares their revisions.
+  ReadBatch unconfirmed{.last_proposed = waiting_.last_proposed};
+  for (auto& scan : std::exchange(waiting_.scans, {})) {
+    const bool follows_write = scan.first.after_proposals && !scan.first.freshness.linearizable();
+    (follows_write ? unconfirmed : waiting_).scans.push_back(std::move(scan));
+  }
+  if (!unconfirmed.empty()) after_proposals_.push_back(std::move(unconfirmed));
+  if (waiting_.empty()) return std::nullopt;
   if (std::optional<Future<raft::LogIndex>> confirmed = BeginSharedRound(raft, begin_shared)) {
     shared_rounds_[++last_round_] = {raft.term(), raft.commit(), std::exchange(waiting_, {})};
     return SharedRound{last_round_, *std::move(confirmed)};

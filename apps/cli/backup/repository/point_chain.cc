@@ -123,14 +123,19 @@ PointTime PointChain::NextTime(absl::Time now) const {
 }
 
 PointTime PointChain::KeptFromAt(PointTime time) const {
+  const int64_t keep_ms = absl::ToInt64Milliseconds(keep());
+  const int64_t longest_pause = keep_ms / static_cast<int64_t>(kMinKeptPoints - 1);
   const std::vector<std::string>& points = repository_.points();
-  if (points.empty()) return time;
-  const auto time_of = [](const std::string& name) { return TimeInPointFileName(name).value(); };
-  const auto always_kept = points.end() - static_cast<std::ptrdiff_t>(std::min(points.size(), kMinKeptPoints - 1));
-  const auto first_kept =
-      std::ranges::lower_bound(points.begin(), always_kept, time - absl::ToInt64Milliseconds(keep()), {}, time_of);
+  PointTime kept_from = time;
+  int64_t age = 0;
+  for (auto point = points.rbegin(); point != points.rend(); ++point) {
+    const PointTime earlier = TimeInPointFileName(*point).value();
+    age += std::min(kept_from - earlier, longest_pause);
+    if (age > keep_ms) break;
+    kept_from = earlier;
+  }
   // A longer `keep` cannot bring back the points that have expired.
-  return std::max(time_of(*first_kept), newest_.has_value() ? newest_->manifest.kept_from() : 0);
+  return std::max(kept_from, newest_.has_value() ? newest_->manifest.kept_from() : 0);
 }
 
 absl::Status PointChain::Commit(RestorePoint& point, absl::Time now) {

@@ -16,7 +16,8 @@ namespace troupe {
 
 class PointChain {
  public:
-  // So many points stay however old they are. Otherwise the first point after a long outage would expire all others.
+  // So many points stay however old they are, because a pause between two points counts for at most a sixth of `keep`.
+  // Otherwise one point after a long outage, or under a clock that is far ahead, would expire the whole history.
   static constexpr size_t kMinKeptPoints = 7;
 
   static constexpr absl::Duration kDefaultKeep = absl::Hours(7 * 24);

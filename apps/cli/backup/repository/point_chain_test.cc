@@ -67,12 +67,18 @@ TEST_F(PointChainTest, RarePointsCopyEnoughShardsToExpireTheOldOnes) {
   EXPECT_LE(repository_.points().size(), 8 + 7);
 }
 
-TEST_F(PointChainTest, TheNewestSevenPointsOutlastAnOutage) {
-  for (int i = 0; i < 10; ++i) AddPointAfter(absl::Seconds(10));
-  AddPointAfter(absl::Hours(30 * 24));
+TEST_F(PointChainTest, TheNewestSevenPointsStayHoweverOldTheyAre) {
+  for (int i = 0; i < 10; ++i) AddPointAfter(absl::Hours(30 * 24));
   EXPECT_EQ(WholePoints(), PointChain::kMinKeptPoints);
   AddPointAfter(absl::Seconds(10), /*keep=*/absl::Hours(365 * 24));
   EXPECT_EQ(WholePoints(), PointChain::kMinKeptPoints + 1) << "expired points do not come back";
+}
+
+TEST_F(PointChainTest, AnOutageOrAClockFarAheadCostsASixthOfTheHistory) {
+  for (int hour = 0; hour < 30; ++hour) AddPointAfter(absl::Hours(1), /*keep=*/absl::Hours(24));
+  ASSERT_EQ(WholePoints(), 25);
+  AddPointAfter(absl::Hours(365 * 24));
+  EXPECT_EQ(WholePoints(), 25 - 4 + 1);
 }
 
 TEST_F(PointChainTest, ABackupWithoutKeepLeavesALongerHistoryAlone) {

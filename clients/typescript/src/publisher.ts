@@ -64,6 +64,8 @@ export class Publisher {
 
   private async flush(): Promise<void> {
     this.flushing = true;
+    // Messages that are published together share the first request too.
+    await Promise.resolve();
     while (this.queue.length > 0) await this.send(this.takeBatch());
     this.flushing = false;
   }

@@ -129,7 +129,7 @@ test("publishing batches in order, and an invalid message fails alone", async ()
   });
   const { pubsub } = newClient([node]);
   const results = await Promise.allSettled(["a", "b", "c", "*", "d"].map((topic) => pubsub.publish(topic, "")));
-  assert.deepEqual(published, [["a"], ["b", "c"], ["d"]]);
+  assert.deepEqual(published, [["a", "b"], ["c"], ["d"]]);
   assert.deepEqual(
     results.map(({ status }) => status === "fulfilled"),
     [true, true, true, false, true],
@@ -139,7 +139,7 @@ test("publishing batches in order, and an invalid message fails alone", async ()
 test("the queue of the publisher is bounded", async () => {
   const { pubsub } = newClient([new FakeNode()]);
   const data = new Uint8Array(1 << 20);
-  const accepted = Array.from({ length: 33 }, () => pubsub.publish("t", data));
+  const accepted = Array.from({ length: 32 }, () => pubsub.publish("t", data));
   await assert.rejects(pubsub.publish("t", data), { code: "RESOURCE_EXHAUSTED" });
   await Promise.all(accepted);
 });

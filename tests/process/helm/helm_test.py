@@ -333,6 +333,7 @@ class RestoreTest(ChartTest):
 
         self.assertNotEqual(self.attempt("helm rollback troupe 1 -n troupe").returncode, 0)
         self.assertIn("has mode=restore", self.shell("kubectl logs -n troupe job/troupe-rollback"))
+        self.shell(UPGRADE)
 
         self.shell(f"backup={self.values['backup']['destination']}\n" + remove)
         self.assertEqual(self.shell("kubectl get -n troupe pvc,statefulsets,deployments -o name"), "")

@@ -918,13 +918,8 @@ class Driver:
         return workflow_status(await self.call(c, self.client.workflow(c["type"], c["run"]).status))
 
     async def do_publish(self, c: Command) -> None:
-        publish = functools.partial(self.call, c, self.client.publish, c["topic"], to=c.get("to", ""))
         messages = [decode(data) for data in c["data"]]
-        if self.blocking:
-            for message in messages:
-                await publish(message)
-        else:
-            await asyncio.gather(*map(publish, messages))
+        await self.call(c, self.client.publish_all, c["topic"], messages, to=c.get("to", ""))
 
     async def do_publish_acked(self, c: Command) -> Json:
         publish = self.client.publish_acked

@@ -808,6 +808,22 @@ class MessagingTest(ScriptedNode):
         self.assertEqual([isinstance(each, troupe.InvalidArgumentError) for each in results], [0, 0, 1, 0, 0])
         self.assertEqual((len(requests[0].messages), published), (5, list("abcd")))
 
+    async def test_publish_all_sends_few_requests_in_order_and_admits_a_partial_failure(self):
+        async def answer(requests, context):
+            if requests[-1].messages[0].data == b"bad":
+                await context.abort(grpc.StatusCode.INVALID_ARGUMENT, "scripted")
+            return pubsub_pb2.PublishResponse()
+
+        requests = self.serve("Publish", pubsub_pb2.PublishRequest, answer)
+        messages = [b"%d" % number for number in range(5000)] + [b"x" * 700_000] * 2
+        await self.client.publish_all("t", messages)
+        self.assertEqual([len(each.messages) for each in requests], [4096, 905, 1])
+        self.assertEqual([message.data for each in requests for message in each.messages], messages)
+        with self.assertRaises(troupe.UnknownOutcomeError):
+            await self.client.publish_all("t", [b""] * 4096 + [b"bad"])
+        with self.assertRaisesRegex(troupe.InvalidArgumentError, "use publish"):
+            await self.client.publish_all("t", "text")
+
     async def test_a_consumer_commits_only_what_it_has_handled(self):
         async def fetch(requests, _):
             start = getattr(requests[-1], "from") or 5

@@ -5,7 +5,7 @@ import copy
 import math
 import os
 import uuid
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from typing import Any, Self
 
 from . import _coordination, _elections, _host, _management, _pubsub, _workflow_status
@@ -164,9 +164,15 @@ class AsyncClient(KeyValue):
         self, topic: str, data: Data, *, to: str = "", id: str = "", timeout: Duration | None = None
     ) -> None:
         """Delivers at most once, in the order of the calls. With `to`, only clients of that name get the message."""
-        await self._publisher.publish(
-            pubsub_pb2.TopicMessage(topic=topic, data=to_bytes(data, "data"), to=to, id=id), timeout
-        )
+        await self._publisher.publish(topic, [to_bytes(data, "data")], to, id, timeout)
+
+    async def publish_all(
+        self, topic: str, messages: Iterable[Data], *, to: str = "", timeout: Duration | None = None
+    ) -> None:
+        """Like `publish` for each message in turn, but with one request for thousands of them."""
+        if isinstance(messages, str | bytes | bytearray | memoryview):
+            raise InvalidArgumentError("messages must be a list of messages; for one message, use publish")
+        await self._publisher.publish(topic, [to_bytes(data, "a message") for data in messages], to, "", timeout)
 
     async def publish_acked(
         self,

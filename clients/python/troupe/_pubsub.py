@@ -7,12 +7,13 @@ import dataclasses
 import functools
 import math
 import uuid
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
 from . import _clock
 from ._connection import Connection, Rpc
 from ._dispatcher import Dispatcher
+from ._doubt import with_unknown_outcome
 from ._encoding import Duration, to_count, to_seconds
 from ._fork import Owner, keep_forever
 from ._handlers import Handlers, Job, describe
@@ -81,7 +82,8 @@ class Receipt:
 
 @dataclasses.dataclass
 class _Pending:
-    message: pb.TopicMessage
+    # One caller's messages, which fit into a batch.
+    request: pb.PublishRequest
     deadline: float
     result: asyncio.Future[TroupeError | None]
     sent: bool = False
@@ -100,8 +102,20 @@ class Publisher:
     def __reduce__(self) -> tuple[Any, ...]:
         return Publisher, (self._connection,)
 
-    async def publish(self, message: pb.TopicMessage, timeout: Duration | None) -> None:
-        budget = self._connection.budget(timeout)
+    async def publish(self, topic: str, payloads: list[bytes], to: str, id: str, timeout: Duration | None) -> None:
+        deadline = _clock.now() + self._connection.budget(timeout)
+        for number, part in enumerate(_parts_of(payloads, len(topic) + len(to))):
+            # A batch mixes the messages of several traces.
+            request, parent = pb.PublishRequest(), traceparent()
+            for data in part:
+                request.messages.add(topic=topic, data=data, to=to, id=id, traceparent=parent)
+            try:
+                await self._enqueue(request, deadline)
+            except TroupeError as error:
+                # The earlier parts have been published, which most errors deny.
+                raise (with_unknown_outcome(error) if number else error) from None
+
+    async def _enqueue(self, request: pb.PublishRequest, deadline: float) -> None:
         if not self._owner.here:
             keep_forever(self._queue)
             self._queue = collections.deque()
@@ -110,12 +124,10 @@ class Publisher:
         if self._sender is None or self._sender.done():
             self._sender = self._connection.spawn(self._send_all())
             self._sender.add_done_callback(self._fail_queued)
-        # A batch mixes the messages of several traces.
-        message.traceparent = traceparent()
-        pending = _Pending(message, _clock.now() + budget, asyncio.get_running_loop().create_future())
+        pending = _Pending(request, deadline, asyncio.get_running_loop().create_future())
         self._queue.append(pending)
         try:
-            async with asyncio.timeout(budget + _ERROR_MARGIN):
+            async with asyncio.timeout(deadline - _clock.now() + _ERROR_MARGIN):
                 error = await pending.result
         except TimeoutError:
             if pending.sent:
@@ -132,10 +144,11 @@ class Publisher:
     async def _send_all(self) -> None:
         while self._queue:
             batch: list[_Pending] = []
-            size = 0
-            while self._queue and len(batch) < _MAX_BATCH_MESSAGES:
-                size += self._queue[0].message.ByteSize()
-                if batch and size > _MAX_BATCH_BYTES:
+            count = size = 0
+            while self._queue:
+                count += len(self._queue[0].request.messages)
+                size += self._queue[0].request.ByteSize()
+                if batch and (count > _MAX_BATCH_MESSAGES or size > _MAX_BATCH_BYTES):
                     break
                 batch.append(self._queue.popleft())
             try:
@@ -149,9 +162,10 @@ class Publisher:
         batch = [each for each in batch if not each.result.done() and each.deadline > now]
         if not batch:
             return
+        request = pb.PublishRequest()
         for each in batch:
             each.sent = True
-        request = pb.PublishRequest(messages=[each.message for each in batch])
+            request.MergeFrom(each.request)
         try:
             await self._connection.call(_PUBLISH, request, max(each.deadline for each in batch) - now, hold=math.inf)
         except TroupeError as error:
@@ -163,6 +177,20 @@ class Publisher:
             await self._send(batch[len(batch) // 2 :])
         else:
             _finish(batch, None)
+
+
+def _parts_of(payloads: list[bytes], header_bytes: int) -> Iterator[list[bytes]]:
+    """Each part fits into a batch, unless it is a single message."""
+    part: list[bytes] = []
+    size = 0
+    for data in payloads:
+        if part and (len(part) == _MAX_BATCH_MESSAGES or size + header_bytes + len(data) > _MAX_BATCH_BYTES):
+            yield part
+            part, size = [], 0
+        part.append(data)
+        size += header_bytes + len(data)
+    if part:
+        yield part
 
 
 def _finish(batch: list[_Pending], error: TroupeError | None) -> None:

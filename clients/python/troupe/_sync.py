@@ -353,6 +353,7 @@ class Client(_Scoped[AsyncClient]):
     replay_dead_letters = _blocking(AsyncClient.replay_dead_letters)
     host = _wrapping(AsyncClient.host, Service)
     publish = _blocking(AsyncClient.publish)
+    publish_all = _blocking(AsyncClient.publish_all)
     publish_acked = _blocking(AsyncClient.publish_acked)
     subscribe = _wrapping(AsyncClient.subscribe, Subscription)
     listen = _wrapping(AsyncClient.listen, Listener)

@@ -107,6 +107,14 @@ class ChartTest(KubeletsTest):
         self.assertEqual([f"{time.strftime('%T', time.localtime(write['began']))} {write['key']} {write['error']}"
                           for write in self.writes() if write["error"]], [])
 
+    def assert_rollback_is_refused(self, why: str) -> None:
+        """Tries to go back to the installation, and then follows the error's advice."""
+        self.assertNotEqual(self.attempt("helm rollback troupe 1 -n troupe").returncode, 0)
+        self.assertRegex(self.shell("kubectl logs -n troupe job/troupe-rollback"), f"(?s){why}.*shows as deployed")
+        history = json.loads(self.shell("helm history troupe -n troupe -o json"))
+        [deployed] = (each["revision"] for each in history if each["status"] == "deployed")
+        self.shell(f"helm rollback troupe {deployed} -n troupe --wait")
+
     def add_data(self) -> None:
         """Writes 20 MB, so that a pod on an empty volume has something to fetch."""
         self.troupe("import - --timeout=2m", "".join(
@@ -237,8 +245,7 @@ class ScaleTest(ChartTest):
         self.edit_values({"replicas": 3})
         self.assertNotEqual(self.attempt(UPGRADE).returncode, 0)
         self.assertIn("troupe decommission troupe-4", self.shell("kubectl logs -n troupe job/troupe-check"))
-        self.assertNotEqual(self.attempt("helm rollback troupe 1 -n troupe").returncode, 0)
-        self.assertIn("troupe decommission troupe-4", self.shell("kubectl logs -n troupe job/troupe-rollback"))
+        self.assert_rollback_is_refused("troupe decommission troupe-4")
         self.assert_all_ready(5)
 
         self.shell(shrink)
@@ -331,9 +338,7 @@ class RestoreTest(ChartTest):
         self.assert_has(set(stored))
         wait_until("the restored cluster has a point of its own", self.point_times)
 
-        self.assertNotEqual(self.attempt("helm rollback troupe 1 -n troupe").returncode, 0)
-        self.assertIn("has mode=restore", self.shell("kubectl logs -n troupe job/troupe-rollback"))
-        self.shell(UPGRADE)
+        self.assert_rollback_is_refused("has mode=restore")
 
         self.shell(f"backup={self.values['backup']['destination']}\n" + remove)
         self.assertEqual(self.shell("kubectl get -n troupe pvc,statefulsets,deployments -o name"), "")

@@ -6,13 +6,14 @@ set -euo pipefail
 action=$1 release=$2 replicas=$3 mode=$4 timeout=$5
 
 refuse() {
-  echo "error: $1, so nothing was changed. $2" >&2
+  echo "error: $1, so nothing was changed. ${2:-}" >&2
   exit 1
 }
 
 if [[ $action == rollback ]]; then
-  [[ $mode == serve ]] ||
-    refuse "that revision has mode=$mode, which shuts out all clients" 'Name another one from: helm history'
+  # Helm leaves a refused rollback pending, which blocks upgrades.
+  trap '(($? == 0)) || echo "Now roll back to the revision that \"helm history\" shows as deployed." >&2' EXIT
+  [[ $mode == serve ]] || refuse "that revision has mode=$mode, which shuts out all clients"
   # A rollback is often the remedy for a cluster that is not healthy, or that does not even answer.
   members=$(troupe members --output=plain) || exit 0
 else

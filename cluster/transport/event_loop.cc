@@ -1,6 +1,7 @@
 #include "cluster/transport/event_loop.h"
 
 #include <glog/logging.h>
+#include <pthread.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -67,6 +68,10 @@ EventLoop::EventLoop(Duration standstill)
   PCHECK(epoll_ >= 0 && wake_ >= 0) << "a node needs descriptors for its network";
   Change(epoll_, EPOLL_CTL_ADD, wake_, EPOLLIN);
   thread_ = std::thread([this] { Run(); });
+}
+
+EventLoop::EventLoop(const char* name) : EventLoop() {
+  Post([name] { pthread_setname_np(pthread_self(), name); });
 }
 
 EventLoop::~EventLoop() {

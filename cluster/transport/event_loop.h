@@ -36,6 +36,8 @@ class EventLoop {
   static constexpr Duration kStandstill = absl::Seconds(20);
 
   explicit EventLoop(Duration standstill = kStandstill);
+  // Also names the thread, for profilers and metrics. `name` is a literal of at most 15 bytes.
+  explicit EventLoop(const char* name);
   // Stops the loop.
   ~EventLoop();
 

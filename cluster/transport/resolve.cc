@@ -1,6 +1,7 @@
 #include "cluster/transport/resolve.h"
 
 #include <netdb.h>
+#include <pthread.h>
 
 #include <atomic>
 #include <cstring>
@@ -44,6 +45,7 @@ void Resolve(const std::string& host_port, const std::shared_ptr<EventLoop>& loo
   absl::StatusOr<std::vector<SocketAddress>> numeric = LookUp(host_port, AI_NUMERICHOST);
   if (!numeric.ok() && lookups.fetch_add(1) < kMaxLookups) {
     std::thread([host_port, weak = std::weak_ptr(loop), done = std::move(done)]() mutable {
+      pthread_setname_np(pthread_self(), "resolver");  // with the name of its loop, the metrics would take it for one
       absl::StatusOr<std::vector<SocketAddress>> found = LookUp(host_port, 0);
       --lookups;
       if (const std::shared_ptr<EventLoop> loop = weak.lock()) {

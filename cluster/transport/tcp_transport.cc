@@ -47,7 +47,7 @@ class TcpTransport::Impl {
   explicit Impl(unsigned threads) {
     const auto proven = std::make_shared<ProvenRuns>();
     const auto locations = std::make_shared<PeerLocations>();
-    for (unsigned i = 0; i < threads; ++i) loops.push_back(std::make_shared<EventLoop>());
+    for (unsigned i = 0; i < threads; ++i) loops.push_back(std::make_shared<EventLoop>("peer_loop"));
     for (int i = 0; i < kLanes; ++i) {
       const Lane lane = static_cast<Lane>(i);
       lanes[static_cast<size_t>(i)] = std::make_unique<LaneLinks>(lane, LoopOf(lane), proven, locations);
@@ -85,7 +85,7 @@ void TcpTransport::SetTls(std::shared_ptr<TlsContext> tls) {
   if (tls == nullptr) return;
   CHECK(port().empty()) << "SetTls comes before Listen";
   for (const auto& lane : impl_->lanes) lane->SetTls(tls);
-  impl_->handshake_loop = std::make_shared<EventLoop>();
+  impl_->handshake_loop = std::make_shared<EventLoop>("handshake_loop");
   impl_->port = std::make_unique<NodePort>(impl_->handshake_loop, std::move(tls));
 }
 

@@ -119,6 +119,7 @@ void Replica::Handle(const StateDamaged& damaged, Context& context) {
 // Events from the node.
 
 void Replica::Handle(RaftTick, Context& context) {
+  const BusyTime::Scope busy(parts_->busy);
   Parts& p = *parts_;
   if (p.repair.active()) return Repair(context);
   if (!p.raft.has_value()) return;
@@ -152,6 +153,7 @@ void Replica::Handle(RaftTick, Context& context) {
 }
 
 void Replica::Handle(RaftMessages messages, Context& context) {
+  const BusyTime::Scope busy(parts_->busy);
   Parts& p = *parts_;
   if (!p.raft.has_value()) return p.early_messages.Add(std::move(messages));
   // On a slow link, replies to a leader's last heartbeats arrive after it has become quiescent.
@@ -275,6 +277,7 @@ void Replica::RejectWaiting(const absl::Status& error) {
 }
 
 void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
+  const BusyTime::Scope busy(parts_->busy);
   if (parts_->splitter.has_split()) return replica::RejectEach(writes, SplitError(shard_));
   Parts& p = *parts_;
   p.Wake();
@@ -299,6 +302,7 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
 }
 
 void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
+  const BusyTime::Scope busy(parts_->busy);
   if (parts_->splitter.has_split()) return replica::RejectEach(reads, SplitError(shard_));
   Parts& p = *parts_;
   replica::KeyReads fresh;
@@ -320,6 +324,7 @@ void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
 }
 
 void Replica::Handle(ReadKeyBatch batch, Reply<KeyReadings> reply, Context& context) {
+  const BusyTime::Scope busy(parts_->busy);
   if (parts_->splitter.has_split()) return reply(SplitError(shard_));
   Parts& p = *parts_;
   const bool linearizable = batch.freshness.linearizable();
@@ -343,6 +348,7 @@ void Replica::Handle(ReadKeyBatch batch, Reply<KeyReadings> reply, Context& cont
 }
 
 void Replica::Handle(Batch<ListenerCall>& calls, Context& context) {
+  const BusyTime::Scope busy(parts_->busy);
   if (parts_->splitter.has_split()) return replica::RejectEach(calls, SplitError(shard_));
   Parts& p = *parts_;
   if (!p.leads()) p.Wake();

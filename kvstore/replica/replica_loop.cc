@@ -12,6 +12,7 @@
 namespace troupe {
 
 void Replica::Advance(Context& context) {
+  const BusyTime::Scope busy(parts_->busy);
   Parts& p = *parts_;
   if (p.repair.active()) return RejectWaiting(replica::DamagedError(shard_));
   if (!p.raft.has_value()) return;

@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 
 #include <optional>
+#include <string>
 
 #include "kvstore/replica/catch_up_gate.h"
 #include "kvstore/replica/checksums.h"
@@ -30,6 +31,7 @@
 #include "kvstore/replica/writes/expiry_scheduler.h"
 #include "kvstore/replica/writes/parked_writes.h"
 #include "kvstore/replica/writes/proposal_queue.h"
+#include "kvstore/storage/compaction_plan.h"
 
 namespace troupe {
 
@@ -59,7 +61,8 @@ struct Replica::Parts {
         trimmer(shard, host, peers),
         tracker(shard),
         cleaner(host),
-        splitter(shard, host, state, membership, peers) {}
+        splitter(shard, host, state, membership, peers),
+        busy(BusyTime::kReplica, shard == kMapShard ? "map" : std::to_string(shard)) {}
 
   // After a split, only Raft still has a leader.
   bool leads() const { return raft.has_value() && raft->role() == raft::Role::kLeader && !splitter.has_split(); }
@@ -120,6 +123,7 @@ struct Replica::Parts {
   replica::ChangeTracker tracker;
   replica::InheritanceCleaner cleaner;
   replica::Splitter splitter;
+  BusyTime busy;                 // covers Advance, and the handlers of the frequent messages
   EarlyMessages early_messages;  // until `raft` is loaded
   raft::ReplicaId reported_leader;
   raft::Term heartbeat_term;  // the highest that was received since the start

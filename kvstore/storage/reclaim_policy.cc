@@ -59,7 +59,16 @@ uint64_t CompactionBudget(const DiskUse& use) {
 }
 
 bool AutoCompactionFits(const DiskUse& use, uint64_t stored_bytes, uint64_t reserved_bytes) {
-  return use.free >= std::min(stored_bytes, kMaxAutoCompactionBytes) + std::max(kWriteMarginBytes, reserved_bytes);
+  return AutoCompactionsThatFit(1, use, stored_bytes, reserved_bytes) == 1;
+}
+
+int AutoCompactionsThatFit(int most, const DiskUse& use, uint64_t stored_bytes, uint64_t reserved_bytes) {
+  const uint64_t margin = std::max(kWriteMarginBytes, reserved_bytes);
+  if (use.free < margin) return 0;
+  const uint64_t spare = use.free - margin;
+  // Compactions never share a table, so together they write no more than is stored.
+  if (spare >= stored_bytes) return most;
+  return static_cast<int>(std::min<uint64_t>(spare / kMaxAutoCompactionBytes, most));
 }
 
 uint64_t TargetTableBytes(const DiskUse& use, const DiskReserve& reserve) {

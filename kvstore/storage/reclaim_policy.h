@@ -57,6 +57,8 @@ uint64_t CompactionBudget(const DiskUse& use);
 
 // Whether RocksDB may schedule compactions by itself, which it does without regard to free space.
 bool AutoCompactionFits(const DiskUse& use, uint64_t stored_bytes, uint64_t reserved_bytes = 0);
+// How many such compactions fit at the same time, from 0 to `most`.
+int AutoCompactionsThatFit(int most, const DiskUse& use, uint64_t stored_bytes, uint64_t reserved_bytes = 0);
 
 // A size of tables at which a few of them can be compacted within the reserve.
 uint64_t TargetTableBytes(const DiskUse& use, const DiskReserve& reserve);

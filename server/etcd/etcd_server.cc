@@ -64,7 +64,7 @@ class EtcdServer::Impl {
     options_.limits.message_bytes = kMaxEtcdRequestBytes;
     for (const auto& [path, method] : EtcdMethods())
       stats_.Add(path, /*timed=*/method.options.kind == RpcMethod::Kind::kUnary);
-    while (loops_.size() < options_.loops) loops_.push_back(std::make_shared<EventLoop>());
+    while (loops_.size() < options_.loops) loops_.push_back(std::make_shared<EventLoop>("etcd_loop"));
   }
   ~Impl() {
     if (!stopped_) (void)Shutdown(absl::ZeroDuration());
@@ -86,7 +86,8 @@ class EtcdServer::Impl {
   bool DrainClients(Duration timeout);
 
   EtcdServerOptions options_;
-  std::vector<std::shared_ptr<EventLoop>> loops_ = {std::make_shared<EventLoop>()};  // the first has the port
+  // The first has the port.
+  std::vector<std::shared_ptr<EventLoop>> loops_ = {std::make_shared<EventLoop>("etcd_loop")};
   NodePort port_{loops_.front(), options_.tls, NodePort::ClientProtocols::kGrpcAndHttp1};
   HealthService health_{std::set<std::string>{""}};
   MethodStats stats_;

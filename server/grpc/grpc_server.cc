@@ -120,7 +120,7 @@ absl::Status GrpcServer::Impl::Listen(const std::string& host_port, TcpTransport
   if (options_.loops <= 1) {
     loops_.push_back(transport.port_loop());
   } else {
-    for (unsigned i = 0; i < options_.loops; ++i) loops_.push_back(std::make_shared<EventLoop>());
+    for (unsigned i = 0; i < options_.loops; ++i) loops_.push_back(std::make_shared<EventLoop>("client_loop"));
   }
   guard_.Wrap(peer_methods);
   server_ = std::make_unique<RpcServer>(options_.limits, std::move(peer_methods), RpcServer::Methods::kMoreToCome);

@@ -129,7 +129,7 @@ class HttpServer {
   const std::string address_;
   const size_t max_connections_;
   std::shared_ptr<Impl> impl_;
-  EventLoop loop_;  // the last member, since its thread uses the others
+  EventLoop loop_{"http_loop"};  // the last member, since its thread uses the others
 };
 
 }  // namespace troupe

@@ -10,6 +10,7 @@
 #include "cluster/app/app_host.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/tracing/tracer.h"
+#include "kvstore/storage/compaction_plan.h"
 #include "server/access/audit_log.h"
 #include "server/http/metrics_text.h"
 #include "server/http/process_stats.h"
@@ -159,6 +160,27 @@ void AddProcess(const App& app, MetricsText& page) {
   add("process_max_fds", "The limit on open file descriptors.", stats->max_fds);
 }
 
+// Nothing for a thread of a pool, whose work another thread could take, or one that does little.
+std::optional<std::string> SerialResourceOf(const std::string& thread) {
+  if (thread.starts_with("rocksdb:high")) return "flush";
+  if (thread.starts_with("rocksdb:low")) return "compaction";
+  if (thread.ends_with("_loop") || thread.ends_with("_lane") || thread == "log_writer") return thread;
+  return std::nullopt;
+}
+
+void AddSerialResources(MetricsText& page) {
+  std::map<BusyTime::Name, double> times = BusyTime::OfProcess();
+  std::map<std::string, int> threads_of;
+  for (const ThreadTime& thread : ReadThreadTimes()) {
+    const std::optional<std::string> resource = SerialResourceOf(thread.name);
+    if (resource.has_value()) times[{*resource, std::to_string(threads_of[*resource]++)}] = thread.cpu_seconds;
+  }
+  for (const auto& [name, seconds] : times) {
+    page.Counter("troupe_serial_cpu_seconds_total", "CPU time of each resource that can use only one core, in seconds.",
+                 {{"resource", name.first}, {"index", name.second}}, seconds);
+  }
+}
+
 void AddApp(const App& app, MetricsText& page) {
   for (const App::MetricSpec& metric : app.metrics()) {
     if (metric.counter) {
@@ -189,6 +211,7 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddLanes(parts.transport, page);
           if (parts.tls != nullptr) AddTls(parts.tls->state(), page);
           AddAudit(parts.audit.counts(), page);
+          AddSerialResources(page);
           AddProcess(parts.node.app_host().app(), page);
           AddApp(parts.node.app_host().app(), page);
           return HttpAnswer{200, page.Text(), {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}}};

@@ -300,6 +300,7 @@ const char* RocksDbHelp(const std::string& ticker) {
       {"bytes_read", "Bytes returned by point lookups."},
       {"bytes_written", "Bytes written."},
       {"memtable_hits", "Lookups answered from a memtable."},
+      {"row_cache_hits", "Reads answered from the state store's cache of small records, without a lookup."},
       {"block_cache_hits", "Block cache hits."},
       {"block_cache_misses", "Block cache misses."},
       {"bloom_filter_useful", "Table reads that a Bloom filter avoided."},

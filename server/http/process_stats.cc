@@ -72,4 +72,22 @@ std::optional<ProcessStats> ReadProcessStats(bool count_fds) {
                       .max_fds = fds.rlim_cur};
 }
 
+std::vector<ThreadTime> ReadThreadTimes() {
+  std::vector<ThreadTime> threads;
+  DIR* directory = opendir("/proc/self/task");
+  if (directory == nullptr) return threads;
+  while (const dirent* entry = readdir(directory)) {
+    if (entry->d_name[0] == '.') continue;
+    const std::string task = std::string("/proc/self/task/") + entry->d_name;
+    std::string name;
+    uint64_t nanos = 0;
+    // These fail if the thread has just ended.
+    if (std::getline(std::ifstream(task + "/comm"), name) && std::ifstream(task + "/schedstat") >> nanos) {
+      threads.push_back({name, static_cast<double>(nanos) / 1e9});
+    }
+  }
+  closedir(directory);
+  return threads;
+}
+
 }  // namespace troupe

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <vector>
 
 namespace troupe {
 
@@ -19,6 +21,14 @@ struct ProcessStats {
 
 // Nothing if /proc cannot be read. Counting the descriptors takes time in proportion to their number.
 std::optional<ProcessStats> ReadProcessStats(bool count_fds = true);
+
+struct ThreadTime {
+  std::string name;
+  double cpu_seconds = 0;
+};
+
+// The threads that run now, the oldest first. It is empty if the kernel keeps no scheduler statistics.
+std::vector<ThreadTime> ReadThreadTimes();
 
 }  // namespace troupe
 

@@ -5,6 +5,7 @@
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
 #include <netdb.h>
+#include <pthread.h>
 
 #include <array>
 #include <atomic>
@@ -277,6 +278,22 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
   bool finished_ TROUPE_GUARDED_BY(mutex_) = false;
 };
 
+const char* DialerThreadName(Lane lane) {
+  switch (lane) {
+    case Lane::kControl:
+      return "control_lane";
+    case Lane::kRaft:
+      return "raft_lane";
+    case Lane::kActors:
+      return "actors_lane";
+    case Lane::kBulk:
+      return "bulk_lane";
+    case Lane::kBeats:
+      break;
+  }
+  return "beats_lane";
+}
+
 class GrpcDialer final : public LaneDialer {
  public:
   explicit GrpcDialer(Lane lane) : lane_(lane) {}
@@ -312,6 +329,7 @@ class GrpcDialer final : public LaneDialer {
 
  private:
   void Run() {
+    pthread_setname_np(pthread_self(), DialerThreadName(lane_));
     void* tag = nullptr;
     bool ok = false;
     while (queue_->Next(&tag, &ok)) {

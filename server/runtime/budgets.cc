@@ -13,6 +13,10 @@ constexpr unsigned kMaxRpcLoops = 8;
 constexpr unsigned kMinTransportLoops = 2;
 constexpr unsigned kMaxTransportLoops = 3;
 constexpr int kMaxHashingThreads = 4;
+// One thread each for state writes, flushes and compactions keeps up with this many processors.
+constexpr int kMaxProcessorsOfSerialStorage = 4;
+constexpr int kProcessorsPerCompaction = 4;
+constexpr int kMaxCompactionThreads = 4;
 
 // A compressed request counts twice while it is inflated, and gzip may add a little.
 constexpr size_t kRequestBytesOfOneConnection = 2 * kMaxRequestBytes + (1 << 20);
@@ -42,6 +46,7 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   };
   MemoryBudgets budgets;
   scale(budgets.storage.block_cache_bytes, 8);
+  scale(budgets.storage.row_cache_bytes, 128);
   scale(budgets.storage.state_memtable_bytes, 32);
   scale(budgets.storage.log_memtable_bytes, 64);
 
@@ -87,6 +92,17 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   AmountOf(etcd.min_connection_share, Held::kAnswerBytes) += budgets.store.etcd_reply_bytes;
   AmountOf(etcd.held, Held::kAnswerBytes) += budgets.store.etcd_reply_bytes;
   return budgets;
+}
+
+StorageBudget StorageBudgetFor(int processors, uint64_t memory_bytes) {
+  StorageBudget budget = MemoryBudgetsFor(memory_bytes).storage;
+  if (processors <= kMaxProcessorsOfSerialStorage) return budget;
+  budget.concurrent_state_writes = true;
+  budget.compaction_threads = std::clamp(processors / kProcessorsPerCompaction, 2, kMaxCompactionThreads);
+  if (memory_bytes >= kLargestPlannedMemory) ++budget.state_memtables;
+  // One for each memtable that can be full while writes go on: the log store's, and all of the state store's but one.
+  budget.flush_threads = budget.state_memtables;
+  return budget;
 }
 
 }  // namespace troupe

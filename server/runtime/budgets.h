@@ -42,6 +42,9 @@ struct MemoryBudgets {
 
 MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes);
 
+// The storage budget of MemoryBudgetsFor, with the threads and memtables for so many processors.
+StorageBudget StorageBudgetFor(int processors, uint64_t memory_bytes);
+
 }  // namespace troupe
 
 #endif  // TROUPE_SERVER_RUNTIME_BUDGETS_H_

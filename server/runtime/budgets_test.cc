@@ -13,6 +13,7 @@ namespace {
 
 std::vector<size_t> LimitsIn(const MemoryBudgets& budgets) {
   std::vector<size_t> limits = {budgets.storage.block_cache_bytes,
+                                budgets.storage.row_cache_bytes,
                                 budgets.storage.state_memtable_bytes,
                                 budgets.storage.log_memtable_bytes,
                                 budgets.store.queued_log_bytes,
@@ -91,6 +92,17 @@ TEST(BudgetsTest, ThreadsFollowTheProcessors) {
   EXPECT_EQ(counts(8), std::tuple(8, 2u, 2u));
   EXPECT_EQ(counts(12), std::tuple(12, 3u, 3u));
   EXPECT_EQ(counts(128), std::tuple(128, 8u, 3u));
+}
+
+TEST(BudgetsTest, StorageWorksInParallelBeyondFourProcessors) {
+  const auto parallelism = [](int processors, uint64_t memory_bytes) {
+    const StorageBudget budget = StorageBudgetFor(processors, memory_bytes);
+    return std::tuple(budget.concurrent_state_writes, budget.state_memtables, budget.flush_threads,
+                      budget.compaction_threads);
+  };
+  EXPECT_EQ(parallelism(4, kLargestPlannedMemory), std::tuple(false, 2, 1, 1));
+  EXPECT_EQ(parallelism(5, kLargestPlannedMemory), std::tuple(true, 3, 3, 2));
+  EXPECT_EQ(parallelism(128, kSmallestPlannedMemory), std::tuple(true, 2, 2, 4));
 }
 
 TEST(ResourcesTest, EachSettingOverridesItsOwnValue) {

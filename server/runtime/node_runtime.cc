@@ -192,7 +192,7 @@ absl::Status NodeRuntime::OpenFiles() {
                            .knows_others = !config.join.empty(),
                            .shards = NewClusterShards(options_),
                            .legacy_shards = LegacyShards(options_)};
-  options.budget = budgets_.storage;
+  options.budget = StorageBudgetFor(resources_.processors, resources_.memory_bytes);
   options.keep_cluster = config.keep_cluster;
   if (!config.bootstrap_expect.empty()) options.elect = [this](DataDir& directory) { return Elect(directory); };
   absl::StatusOr<NodeFiles> files =

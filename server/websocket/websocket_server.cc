@@ -123,7 +123,7 @@ class WebSocketServer::Impl {
   }
 
   const size_t limit_ = ConnectionLimit();
-  EventLoop loop_;
+  EventLoop loop_{"websocket_loop"};
   // Only the loop's thread changes these.
   WebSocketConnection::Endpoint endpoint_;
   std::map<uint64_t, std::shared_ptr<WebSocketConnection>> connections_;  // oldest first

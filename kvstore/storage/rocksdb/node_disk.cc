@@ -1,6 +1,7 @@
 #include "kvstore/storage/rocksdb/node_disk.h"
 
 #include <glog/logging.h>
+#include <pthread.h>
 
 #include <algorithm>
 #include <utility>
@@ -12,6 +13,12 @@
 #include "kvstore/storage/rocksdb/volumes.h"
 
 namespace troupe {
+
+WorkThread::WorkThread(const char* name)
+    : thread_([this, name] {
+        pthread_setname_np(pthread_self(), name);
+        Work();
+      }) {}
 
 void WorkThread::Run(absl::AnyInvocable<void()> work) {
   MutexLock lock(mutex_);
@@ -50,8 +57,9 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& op
   std::unique_ptr<rocksdb::Env> env = NewGuardedEnv(guard, reads);
   StoresOptions adjusted = options;
   adjusted.env = env.get();
-  adjusted.pause_compaction = std::ranges::any_of(MeasureVolumes(options.directory), [](const Volume& volume) {
-    return !AutoCompactionFits(volume.use, /*stored_bytes=*/UINT64_MAX);
+  const int threads = options.budget.compaction_threads;
+  adjusted.pause_compaction = std::ranges::any_of(MeasureVolumes(options.directory), [threads](const Volume& volume) {
+    return AutoCompactionsThatFit(threads, volume.use, /*stored_bytes=*/UINT64_MAX) < threads;
   });
   absl::StatusOr<Stores> stores = OpenStores(adjusted);
   if (!stores.ok()) return stores.status();
@@ -122,7 +130,7 @@ NodeDisk::NodeDisk(std::string directory, std::shared_ptr<FileGuard> guard, std:
       env_(std::move(env)),
       stores_(std::move(stores)),
       report_{.volumes = MeasureVolumes(directory_)},
-      thread_(std::make_unique<WorkThread>()),
+      thread_(std::make_unique<WorkThread>("log_writer")),
       reclaimer_(std::make_unique<SpaceReclaimer>(stores_, UseOfDisk)) {
   auto run = [thread = thread_.get()](absl::AnyInvocable<void()> work) { thread->Run(std::move(work)); };
   writer_ = std::make_unique<LogWriter>(*stores_.logs, executor, std::move(run), std::move(exit));

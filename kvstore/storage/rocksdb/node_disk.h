@@ -24,7 +24,8 @@ class SpaceReclaimer;
 // Runs pieces of work in their order. Run may be called on any thread.
 class WorkThread {
  public:
-  WorkThread() : thread_([this] { Work(); }) {}
+  // `name` is the thread's: a literal of at most 15 bytes.
+  explicit WorkThread(const char* name);
   // Runs what is left, and what that adds.
   ~WorkThread();
 
@@ -89,7 +90,7 @@ class NodeDisk {
   std::unique_ptr<LogWriter> writer_;
   const std::unique_ptr<SpaceReclaimer> reclaimer_;
   std::atomic<bool> reclaiming_ = false;
-  WorkThread reclaim_thread_;  // the last member, since its work uses the others
+  WorkThread reclaim_thread_{"reclaimer"};  // the last member, since its work uses the others
 };
 
 }  // namespace troupe

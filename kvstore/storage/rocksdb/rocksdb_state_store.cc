@@ -90,8 +90,6 @@ rocksdb::Options MakeOptions(rocksdb::Env* env, const std::shared_ptr<CacheBudge
   options.bytes_per_sync = kBytesPerSync;
   options.level_compaction_dynamic_level_bytes = true;
   options.memtable_insert_with_hint_prefix_extractor = std::make_shared<RowsOfEachBatch>();
-  // Memtables that several threads write into at once take no such hint.
-  options.allow_concurrent_memtable_write = false;
   // Most keys are not in the memtable, and a Bloom filter spares their reads the search.
   options.memtable_whole_key_filtering = true;
   options.memtable_prefix_bloom_size_ratio = 0.01;
@@ -104,6 +102,16 @@ rocksdb::Options MakeOptions(rocksdb::Env* env, const std::shared_ptr<CacheBudge
   // With no_slowdown, writes are refused from the slowdown on; so the slowdown begins where a stop would.
   options.level0_slowdown_writes_trigger = options.level0_stop_writes_trigger;
   return options;
+}
+
+void SetBudget(const StorageBudget& budget, rocksdb::Options& options) {
+  options.write_buffer_size = budget.state_memtable_bytes;
+  options.max_write_buffer_number = budget.state_memtables;
+  // These also enlarge the process's thread pools, which serve the log store too.
+  options.max_background_flushes = budget.flush_threads;
+  options.max_background_compactions = budget.compaction_threads;
+  // Writes that really overlap lose the hint of RowsOfEachBatch, so this pays only with cores to spare.
+  options.allow_concurrent_memtable_write = budget.concurrent_state_writes;
 }
 
 // Import gives its files such names until RocksDB takes them over.
@@ -189,7 +197,7 @@ absl::StatusOr<std::unique_ptr<RocksDbStateStore>> RocksDbStateStore::Open(const
   const auto cache = std::make_shared<CacheBudget>(budget.block_cache_bytes);
   const auto damage = std::make_shared<CompactionDamage>();
   rocksdb::Options options = MakeOptions(env, cache);
-  options.write_buffer_size = budget.state_memtable_bytes;
+  SetBudget(budget, options);
   options.listeners.push_back(damage);
   // Most states of a store that was given up may still be readable.
   if (mode != OpenMode::kReadOnly) {
@@ -200,18 +208,21 @@ absl::StatusOr<std::unique_ptr<RocksDbStateStore>> RocksDbStateStore::Open(const
   if (!db.ok()) return db.status();
   cache->Resize(**db);
   if (absl::Status own = CheckOwner(**db, directory, owner, WithoutLog()); !own.ok()) return own;
-  return std::unique_ptr<RocksDbStateStore>(new RocksDbStateStore(directory, *std::move(db), damage));
+  return std::unique_ptr<RocksDbStateStore>(new RocksDbStateStore(directory, *std::move(db), damage, budget));
 }
 
 RocksDbStateStore::RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db,
-                                     std::shared_ptr<CompactionDamage> damage)
+                                     std::shared_ptr<CompactionDamage> damage, const StorageBudget& budget)
     : directory_(std::move(directory)),
       db_(std::move(db)),
       damage_(std::move(damage)),
       layouts_(*db_),
       key_counter_(*db_, FirstEmptyState(*db_, {kOrdered, kData})),
       actor_row_counter_(*db_, FirstEmptyState(*db_, {kSystem}), SystemKind::kActor),
-      etcd_row_counter_(*db_, FirstEmptyState(*db_, {kSystem}), SystemKind::kEtcd) {}
+      etcd_row_counter_(*db_, FirstEmptyState(*db_, {kSystem}), SystemKind::kEtcd),
+      row_cache_(budget.row_cache_bytes) {
+  if (!budget.concurrent_state_writes) serial_writer_.emplace(BusyTime::kStateWriter, "0");
+}
 
 RocksDbStateStore::~RocksDbStateStore() {
   const rocksdb::Status closed = db_->Close();
@@ -249,6 +260,7 @@ absl::StatusOr<RowLayout> RocksDbStateStore::LayoutFor(StateId state, const Stat
 }
 
 void RocksDbStateStore::OnWritten(StateId state, const StateChange& change) {
+  row_cache_.OnWritten(state, change);
   sparse_prefixes_.Record(state, change);
   key_counter_.Record(state, change);
   actor_row_counter_.Record(state, change);
@@ -262,6 +274,18 @@ void RocksDbStateStore::OnWritten(StateId state, const StateChange& change) {
   }
 }
 
+rocksdb::Status RocksDbStateStore::WriteRows(rocksdb::WriteBatch& batch) {
+  rocksdb::WriteOptions options = WithoutLog();
+  if (serial_writer_.has_value()) {
+    const BusyTime::Scope busy(*serial_writer_);
+    return db_->Write(options, &batch);
+  }
+  // The rows are sorted, so a concurrent insert should search on from the previous one, as a lone writer does. But
+  // RocksDB would use that place in its list of deleted ranges too.
+  options.memtable_insert_hint_per_batch = !batch.HasDeleteRange();
+  return db_->Write(options, &batch);
+}
+
 absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) {
   if (absl::Status writable = CheckWritable(); !writable.ok()) return writable;
   const absl::StatusOr<RowLayout> layout = LayoutFor(state, change);
@@ -269,7 +293,7 @@ absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) 
   BatchWriter writer(ExpectedChangeBytes(change));
   if (change.replaces.has_value()) DeleteBetween(state, change.replaces->first, change.replaces->second, writer);
   for (const RowType& type : RowTypes()) type.write(state, *layout, change, writer);
-  const rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
+  const rocksdb::Status written = WriteRows(*writer.batch());
   if (!written.ok()) return ToStatus(written, "write to", directory_);
   OnWritten(state, change);
   sizes_.Record(state, change);
@@ -345,8 +369,13 @@ absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::v
   }
   rocksdb::PinnableSlice row;
   for (size_t i = 0; i < keys.size(); ++i) {
-    row.Reset();
     const auto& [kind, name] = keys[i];
+    // The cache knows no snapshots.
+    const bool cacheable = from == ReadFrom::kMemory && kind == SystemKind::kNone;
+    if (cacheable) reading.records[i] = row_cache_.Find(state, name);
+    if (reading.records[i].has_value()) continue;
+    const RowCache::Ticket ticket = cacheable ? row_cache_.BeginRead(state) : RowCache::Ticket();
+    row.Reset();
     const std::string key = kind == SystemKind::kNone ? DataKey(state, *layout, name) : SystemKey(state, kind, name);
     const rocksdb::Status found = db_->Get(options, db_->DefaultColumnFamily(), key, &row);
     if (found.IsNotFound()) continue;
@@ -355,6 +384,7 @@ absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::v
     if (from == ReadFrom::kMemory && row.empty()) return absl::UnavailableError("the key is not in memory");
     absl::StatusOr<Record> record = DecodeRecord(View(row), /*with_value=*/true);
     if (!record.ok()) return record.status();
+    if (cacheable) row_cache_.Add(state, ticket, name, *record);
     reading.records[i] = *std::move(record);
   }
   return reading;
@@ -452,6 +482,7 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
     written = db_->Write(WithoutLog(), writer.batch());
   }
   if (!written.ok()) return ToStatus(written, "write to", directory_);
+  row_cache_.Forget(state);
   sparse_prefixes_.Forget(state);
   key_counter_.Forget(state);
   actor_row_counter_.Forget(state);
@@ -472,6 +503,12 @@ absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecks
 absl::Status RocksDbStateStore::GiveUp() {
   const absl::Status cause = AbortedIfTruncated(absl::DataLossError("a table is damaged"), *db_);
   return absl::IsAborted(cause) ? cause : LeaveNote(*db_->GetEnv(), directory_);
+}
+
+EngineCounts RocksDbStateStore::counts() const {
+  EngineCounts counts = CountsOf(*db_);
+  counts.emplace_back("row_cache_hits", row_cache_.hits());
+  return counts;
 }
 
 std::map<StateId, StateSize> RocksDbStateStore::Sizes(const std::vector<StateId>& states) {

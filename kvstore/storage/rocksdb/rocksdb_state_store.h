@@ -16,8 +16,9 @@
 // deduplication row. Tables are small on a small disk, so that a compaction fits into the reserve. Statistics dumps are
 // off, because they would wake an idle disk, and a write stall is reported instead of blocking a thread.
 //
-// It caches the keys of tagged prefixes that are mostly tombstones, such as a busy lock's queue. Scans report
-// tombstones for compaction, because RocksDB's own trigger does not see the memtable.
+// It caches the records that replicas read (row_cache.h), and the keys of tagged prefixes that are mostly tombstones,
+// such as a busy lock's queue. Scans report tombstones for compaction, because RocksDB's own trigger does not see the
+// memtable.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STATE_STORE_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STATE_STORE_H_
 
@@ -29,12 +30,14 @@
 #include <utility>
 #include <vector>
 
+#include "kvstore/storage/compaction_plan.h"
 #include "kvstore/storage/rocksdb/deleted_ranges.h"
 #include "kvstore/storage/rocksdb/rocksdb_dropped_tables.h"
 #include "kvstore/storage/rocksdb/rocksdb_key_counter.h"
 #include "kvstore/storage/rocksdb/rocksdb_layout_cache.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_sizes.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
+#include "kvstore/storage/rocksdb/row_cache.h"
 #include "kvstore/storage/rocksdb/sparse_prefixes.h"
 #include "kvstore/storage/state_store.h"
 
@@ -77,7 +80,7 @@ class RocksDbStateStore final : public StateStore {
   absl::Status CheckFiles() override;
   absl::Status GiveUp() override;
   uint64_t pending_bytes() const override { return UnflushedBytes(*db_); }
-  EngineCounts counts() const override { return CountsOf(*db_); }
+  EngineCounts counts() const override;
   std::map<StateId, StateSize> Sizes(const std::vector<StateId>& states) override;
   absl::StatusOr<StateStats> Stats(const std::vector<StateId>& states) override;
 
@@ -88,8 +91,10 @@ class RocksDbStateStore final : public StateStore {
   DeletedRanges& slow_ranges() { return slow_ranges_; }
 
  private:
-  RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db, std::shared_ptr<CompactionDamage> damage);
+  RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db, std::shared_ptr<CompactionDamage> damage,
+                    const StorageBudget& budget);
   absl::Status CheckWritable();
+  rocksdb::Status WriteRows(rocksdb::WriteBatch& batch);
   bool MayHaveSoleReplica();
   // Writes a table of rows that are in order.
   absl::Status WriteTable(const std::string& path, const std::vector<std::pair<std::string, std::string>>& rows) const;
@@ -113,7 +118,9 @@ class RocksDbStateStore final : public StateStore {
   DeletedRanges dropped_;
   DeletedRanges slow_ranges_;
   SparsePrefixes sparse_prefixes_;
-  std::atomic<int> ingestions_ = 0;  // those in progress
+  RowCache row_cache_;
+  std::optional<BusyTime> serial_writer_;  // none if writes are concurrent
+  std::atomic<int> ingestions_ = 0;        // those in progress
 };
 
 }  // namespace troupe

@@ -10,6 +10,7 @@
 #include <rocksdb/advanced_cache.h>
 #endif
 
+#include <algorithm>
 #include <atomic>
 #include <functional>
 #include <future>
@@ -30,6 +31,36 @@ StateChange Writes(int first, int end, const std::optional<std::string>& value, 
   StateChange change{.applied = AppliedPoint()};
   for (int i = first; i < end; ++i) change.writes.push_back({absl::StrCat(prefix, 1'000'000 + i), value, 1});
   return change;
+}
+
+using ConcurrentWritesTest = StoresFixture;
+
+TEST_F(ConcurrentWritesTest, EachStateGetsItsRowsAndLosesItsDeletedRanges) {
+  constexpr int kWriters = 8, kChanges = 400, kKeysPerChange = 20;
+  Close();
+  const StorageBudget budget{
+      .state_memtable_bytes = 1 << 20, .state_memtables = 3, .flush_threads = 3, .concurrent_state_writes = true};
+  stores_ = OpenStores({.env = env_.get(), .budget = budget}).value();
+  EXPECT_FALSE(BusyTime::OfProcess().contains({BusyTime::kStateWriter, "0"}));
+  std::vector<std::future<void>> writers;
+  for (int writer = 0; writer < kWriters; ++writer) {
+    writers.push_back(std::async(std::launch::async, [&, state = kState + writer] {
+      for (int i = 1; i <= kChanges; ++i) {
+        StateChange change = Writes(i * kKeysPerChange, (i + 1) * kKeysPerChange, absl::StrCat(state.value()));
+        change.applied = At(i);
+        change.answers = {{raft::LogIndex(i), "answer"}};
+        if (i % 4 == 0) change.drop_answers = raft::LogIndex(i - 1);
+        Apply(change, state);
+      }
+    }));
+  }
+  writers.clear();  // waits for them
+  for (StateId state = kState; state < kState + kWriters; ++state) {
+    const StateView::Piece all = stores_.states->OpenView(state).value()->Read("", SIZE_MAX).value();
+    const auto is_own = [&](const KeyRecord& row) { return row.record.value == absl::StrCat(state.value()); };
+    EXPECT_EQ(std::ranges::count_if(all.records, is_own), kChanges * kKeysPerChange);
+    EXPECT_EQ(all.answers, (std::vector<AnswersRow>{{raft::LogIndex(kChanges), "answer"}}));
+  }
 }
 
 class RowTypesTest : public StoresFixture {

@@ -27,6 +27,8 @@ uint64_t BudgetBeside(uint64_t pending, DiskUse use) {
 SpaceReclaimer::SpaceReclaimer(const Stores& stores, const std::function<DiskUse(const std::string&)>& measure)
     : measure_logs_(std::bind_front(measure, stores.log_db->GetName())),
       measure_states_(std::bind_front(measure, stores.state_db->GetName())),
+      env_(*stores.state_db->GetEnv()),
+      max_compactions_(stores.state_db->GetDBOptions().max_background_compactions),
       erased_logs_(*stores.erased_logs),
       dropped_states_(*stores.dropped_states),
       slow_ranges_(*stores.slow_ranges),
@@ -48,8 +50,10 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, con
   if (!policy_.has_value()) policy_.emplace(log_use.free < state_use.free ? log_use : state_use, reserve);
   const uint64_t reserved = ReservedBytes(state_use, reserve);
   // The states' volume may hold the logs too.
-  const bool automatic = room == DiskRoom::kEnough && AutoCompactionFits(log_use, logs_.table_bytes()) &&
-                         AutoCompactionFits(state_use, logs_.table_bytes() + states_.table_bytes(), reserved);
+  const int compactions = AutoCompactionsThatFit(max_compactions_, state_use, state_use.stored, reserved);
+  const bool automatic =
+      room == DiskRoom::kEnough && AutoCompactionFits(log_use, logs_.table_bytes()) && compactions > 0;
+  SetCompactionThreads(std::max(compactions, 1));
   state_use.pending = log_use.pending = logs_.memtable_bytes() + states_.memtable_bytes();
   const uint64_t spare = std::min(SpareBytes(log_use, reserve), SpareBytes(state_use, reserve));
   // Where RocksDB compacts by itself, a pass could rewrite a large store to free very little.
@@ -96,6 +100,12 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, con
   }
   if (--ticks_before_slow_ranges_ < 0) status.Update(CompactSlowRanges(automatic));
   return status;
+}
+
+// Unlike a store's own limit, the size of the pool covers both stores, and the compactions of ranges too. A compaction
+// that is running is finished first.
+void SpaceReclaimer::SetCompactionThreads(int threads) {
+  if (env_.GetBackgroundThreads(rocksdb::Env::LOW) != threads) env_.SetBackgroundThreads(threads, rocksdb::Env::LOW);
 }
 
 // CompactInSteps cannot free these rows. The table with a drop's range deletions spans most of the store, and has no

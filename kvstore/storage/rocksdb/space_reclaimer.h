@@ -45,12 +45,15 @@ class SpaceReclaimer {
   void Cancel();
 
  private:
+  void SetCompactionThreads(int threads);
   absl::Status CompactErasedReplicas();
   absl::Status DeleteFromSharedTables(const std::vector<DeletedRange>& ranges);
   absl::Status CompactSlowRanges(bool has_space);
 
   const std::function<DiskUse()> measure_logs_;
   const std::function<DiskUse()> measure_states_;
+  rocksdb::Env& env_;
+  const int max_compactions_;
   std::optional<ReclaimPolicy> policy_;  // set by the first tick
   ErasurePolicy erasures_;
   DeletedRanges& erased_logs_;

@@ -40,6 +40,32 @@ TEST(ReclaimPolicyTest, ALargeDiskKeepsTheDefaultsOfRocksDb) {
   EXPECT_EQ(TargetTableBytes(small, {}), 32 * kMiB);
 }
 
+TEST(ReclaimPolicyTest, EachConcurrentCompactionNeedsItsOwnSpaceAboveTheReserve) {
+  const auto fitting = [](uint64_t free_mib, uint64_t stored_mib) {
+    return AutoCompactionsThatFit(4, {.free = free_mib * kMiB}, stored_mib * kMiB, /*reserved_bytes=*/1000 * kMiB);
+  };
+  EXPECT_EQ(fitting(999, 0), 0);
+  EXPECT_EQ(fitting(2599, 50'000), 0);
+  EXPECT_EQ(fitting(2600, 50'000), 1);
+  EXPECT_EQ(fitting(4200, 50'000), 2);
+  EXPECT_EQ(fitting(40'000, 50'000), 4);
+  EXPECT_EQ(fitting(1100, 100), 4) << "together they cannot write more than is stored";
+}
+
+using CompactionThreadsTest = StoresFixture;
+
+TEST_F(CompactionThreadsTest, FollowTheFreeSpace) {
+  Close();
+  stores_ = OpenStores({.env = env_.get(), .budget = {.compaction_threads = 3}}).value();
+  uint64_t free = 0;
+  SpaceReclaimer reclaimer(stores_, [&](const std::string&) { return DiskUse{.free = free, .total = 10'000 * kMiB}; });
+  for (const auto& [free_mib, threads] : {std::pair{5000, 3}, {100, 1}, {5000, 3}}) {
+    free = free_mib * kMiB;
+    ASSERT_EQ(reclaimer.Tick(DiskRoom::kEnough, {.bytes = kMiB, .percent = 0}), absl::OkStatus());
+    EXPECT_EQ(env_->GetBackgroundThreads(rocksdb::Env::LOW), threads) << free_mib;
+  }
+}
+
 TEST(ReclaimPolicyTest, TheBudgetLeavesSpaceForPendingWritesButNeverVanishes) {
   EXPECT_EQ(CompactionBudget({.free = 120}), 80u);
   EXPECT_EQ(CompactionBudget({.free = 120, .pending = 60}), 40u);

@@ -42,6 +42,7 @@ void SurveyNodes(Cluster& cluster, const ClusterMap& map, const NodeConditions& 
         if (!answer.ok()) return;
         ++survey.size.storage_nodes;
         survey.size.busy_cores = std::max<double>(survey.size.busy_cores, answer->load().cpu());
+        survey.size.busiest_replicas.push_back(answer->load().busiest_replica());
         survey.releases.insert(answer->info().version());
       });
     };

@@ -26,6 +26,12 @@ cluster::v1::LoadSample LoadBetween(const LoadReading& from, const LoadReading& 
   sample.set_turns_per_second(rate(from.turns.all, to.turns.all));
   sample.set_failed_turns_per_second(rate(from.turns.failed, to.turns.failed));
   sample.set_cpu(rate(from.resources.cpu_seconds, to.resources.cpu_seconds));
+  for (const auto& [shard, after] : to.resources.replica_cpu_seconds) {
+    const auto before = from.resources.replica_cpu_seconds.find(shard);
+    if (before == from.resources.replica_cpu_seconds.end()) continue;
+    // The times are estimates, which may exceed what one processor can do.
+    sample.set_busiest_replica(std::clamp(rate(before->second, after), sample.busiest_replica(), 1.0F));
+  }
   sample.set_resident_bytes(to.resources.resident_bytes);
   return sample;
 }

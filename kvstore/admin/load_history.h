@@ -4,7 +4,9 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
+#include <string>
 
 #include "absl/time/time.h"
 #include "actor/base/histogram.h"
@@ -18,6 +20,7 @@ struct ResourceUse {
   double cpu_seconds = 0;
   uint64_t resident_bytes = 0;
   cluster::v1::NodeCapacity capacity = {};
+  std::map<std::string, double> replica_cpu_seconds = {};  // by shard, since each replica started
 };
 
 // The turns of virtual actors since the node started.

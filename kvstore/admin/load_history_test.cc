@@ -37,6 +37,15 @@ TEST(LoadHistoryTest, KeepsAnHourOfAlignedPeriods) {
   EXPECT_EQ(recent[1].resident_bytes(), 7200);
 }
 
+TEST(LoadHistoryTest, TheBusiestReplicaIsOneThatRanThroughout) {
+  LoadReading from = ReadingAt(0), to = ReadingAt(2);
+  from.resources.replica_cpu_seconds = {{"busiest", 1}, {"calm", 70}, {"gone", 5}, {"restarted", 90}};
+  to.resources.replica_cpu_seconds = {{"busiest", 2.5}, {"calm", 70.5}, {"new", 9}, {"restarted", 1}};
+  EXPECT_EQ(LoadBetween(from, to).busiest_replica(), 0.75);
+  to.resources.replica_cpu_seconds["busiest"] = 4;
+  EXPECT_EQ(LoadBetween(from, to).busiest_replica(), 1);
+}
+
 TEST(LoadHistoryTest, AStepOfTheWallClockChangesNoRate) {
   LoadHistory history;
   history.Add(ReadingAt(0));

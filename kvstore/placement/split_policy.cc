@@ -1,6 +1,7 @@
 #include "kvstore/placement/split_policy.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/functional/function_ref.h"
 
@@ -13,6 +14,8 @@ constexpr int kShardsPerNode = 2;
 constexpr int kCoresPerShard = 2;
 constexpr double kBusyCoresPerShard = 1;
 constexpr int kMaxShardsForCores = 12;
+// A replica that never rests reports less than one core, since taking messages from its mailbox is not counted.
+constexpr double kBusyReplicaCores = 0.7;
 
 // At the default --snapshot-rate, such a replica moves in 4 s, or in about a minute.
 uint64_t MaxShardBytes(int shards) { return shards < 48 ? uint64_t{256} << 20 : uint64_t{4} << 30; }
@@ -25,6 +28,22 @@ bool OutgrowsDisk(int shards, uint64_t shard_bytes, uint64_t capacity) {
   constexpr uint64_t kShardsInCapacity = 20;
   constexpr uint64_t kMinShardBytes = 64 << 20;
   return shards < kEnoughShards && shard_bytes > std::max(capacity / kShardsInCapacity, kMinShardBytes);
+}
+
+// Of an even number of values, it is the lower of the two in the middle.
+template <typename T>
+T LowerMedian(std::vector<T> values) {
+  std::ranges::sort(values);
+  return values.empty() ? T() : values[(values.size() - 1) / 2];
+}
+
+// A leader serves all reads of its shard on one core, so it can be the limit of a node that is mostly idle.
+bool ReplicasLimitLoad(int shards, const ClusterSize& size) {
+  // Each leader keeps about one more core busy with its connections.
+  const bool has_idle_cores =
+      size.fewest_cores > kCoresPerShard && size.fewest_cores * size.storage_nodes > kCoresPerShard * shards;
+  // No split divides a hot key or tag. Those overload the leader on one node, so the median node counts.
+  return shards < kMaxShardsForCores && has_idle_cores && LowerMedian(size.busiest_replicas) > kBusyReplicaCores;
 }
 
 int FirstDoubling(const ShardMap& shards, absl::FunctionRef<bool(int)> is_too_few) {
@@ -41,8 +60,7 @@ int InitialShards(int nodes) {
 
 int ShardsForCluster(const ShardMap& shards, ClusterSize size) {
   // No split divides a large tag or keyspace. So the median counts, and is measured again after each doubling.
-  std::ranges::sort(size.shard_bytes);
-  const uint64_t median = size.shard_bytes.empty() ? 0 : size.shard_bytes[(size.shard_bytes.size() - 1) / 2];
+  const uint64_t median = LowerMedian(std::move(size.shard_bytes));
   return FirstDoubling(shards, [&](int count) {
     const bool for_nodes = size.storage_nodes > kSmallestCluster && count < kShardsPerNode * size.storage_nodes;
     // Splits cannot be undone, so idle cores alone are no reason for one.
@@ -50,7 +68,8 @@ int ShardsForCluster(const ShardMap& shards, ClusterSize size) {
                            size.busy_cores > kBusyCoresPerShard * count;
     const bool for_data =
         count == shards.size() && (median > MaxShardBytes(count) || OutgrowsDisk(count, median, size.least_capacity));
-    return for_nodes || for_cores || for_data;
+    const bool for_replicas = count == shards.size() && ReplicasLimitLoad(count, size);
+    return for_nodes || for_cores || for_data || for_replicas;
   });
 }
 

@@ -1,6 +1,7 @@
 #include "kvstore/placement/split_policy.h"
 
 #include <utility>
+#include <vector>
 
 #include "gtest/gtest.h"
 
@@ -27,6 +28,34 @@ TEST(SplitPolicyTest, IdleCoresCauseNoSplit) {
     EXPECT_EQ(ShardsForCluster(GrownTo(3), {.storage_nodes = 3, .fewest_cores = 64, .busy_cores = busy}), shards)
         << busy;
   }
+}
+
+int ShardsForReplicas(int shards, int cores, std::vector<double> busiest_replicas) {
+  return ShardsForCluster(GrownTo(shards), {.storage_nodes = static_cast<int>(busiest_replicas.size()),
+                                            .fewest_cores = cores,
+                                            .busy_cores = 1.7,
+                                            .busiest_replicas = std::move(busiest_replicas)});
+}
+
+TEST(SplitPolicyTest, BusyReplicasDoubleTheShardsOnceAtATimeUpToTwelve) {
+  EXPECT_EQ(ShardsForReplicas(3, 16, {0.6, 0.6, 0.6}), 3);
+  EXPECT_EQ(ShardsForReplicas(3, 16, {0.9, 0.2, 0.8}), 6);
+  EXPECT_EQ(ShardsForReplicas(6, 16, {0.9, 0.9, 0.9}), 12);
+  EXPECT_EQ(ShardsForReplicas(12, 256, {1, 1, 1}), 12);
+}
+
+TEST(SplitPolicyTest, BusyReplicasCauseNoSplitWithoutCoresForMoreLeaders) {
+  EXPECT_EQ(ShardsForReplicas(3, 2, {1, 1, 1}), 3);
+  EXPECT_EQ(ShardsForReplicas(3, 4, {1, 1, 1}), 6);
+  EXPECT_EQ(ShardsForReplicas(6, 4, {1, 1, 1}), 6);
+  EXPECT_EQ(ShardsForReplicas(3, 4, {1}), 3);
+  const ClusterSize two_cores{.storage_nodes = 3, .fewest_cores = 2, .busiest_replicas = {1, 1, 1}};
+  EXPECT_EQ(ShardsForCluster(ShardMap::Founding(1), two_cores), 1);
+}
+
+TEST(SplitPolicyTest, TheLeaderOfAHotKeyCausesNoSplit) {
+  EXPECT_EQ(ShardsForReplicas(3, 64, {0.1, 1, 0.3}), 3);
+  EXPECT_EQ(ShardsForReplicas(3, 64, {1, 0.3}), 3);
 }
 
 TEST(SplitPolicyTest, OnlyTheMedianShardsSizeCounts) {

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kvstore/storage/compaction_plan.h"
 #include "server/http/process_stats.h"
 #include "support/text.h"
 #include "support/version.h"
@@ -54,6 +55,9 @@ ResourceUse MeasureResources(const Resources& planned, const DiskUse& disk) {
   use.capacity.set_memory_bytes(planned.memory_bytes);
   use.capacity.set_disk_bytes(disk.total);
   use.capacity.set_disk_free_bytes(disk.free);
+  for (const auto& [name, seconds] : BusyTime::OfProcess()) {
+    if (name.first == BusyTime::kReplica) use.replica_cpu_seconds[name.second] = seconds;
+  }
   return use;
 }
 

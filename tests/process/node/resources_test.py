@@ -8,7 +8,7 @@ import re
 import claims
 import grpc
 import node
-from node import DEADLINE, kv_pb2
+from node import DEADLINE, cluster_pb2, kv_pb2
 
 MIB = 1 << 20
 
@@ -18,9 +18,20 @@ def workers(of):
     return sum(map(float, re.findall(r"^troupe_executor_workers\{.*\} (\S+)$", metrics, re.MULTILINE)))
 
 
-def memtable_mib(of, store):
+def serial_seconds(of):
+    """Returns the CPU time of each serial resource, by its kind and index."""
+    pattern = r'^troupe_serial_cpu_seconds_total\{index="(\w+)",resource="(\w+)"\} (\S+)$'
+    found = re.findall(pattern, of.http("/metrics")[2].decode(), re.MULTILINE)
+    return {(resource, index): float(seconds) for index, resource, seconds in found}
+
+
+def rocksdb_option(of, store, name):
     options = node.read_text(max(glob.glob(os.path.join(of.data_dir, store, "OPTIONS-*"))))
-    return int(re.search(r"^ *write_buffer_size=(\d+)$", options, re.MULTILINE).group(1)) / MIB
+    return re.search(rf"^ *{name}=(\w+)$", options, re.MULTILINE).group(1)
+
+
+def memtable_mib(of, store):
+    return int(rocksdb_option(of, store, "write_buffer_size")) / MIB
 
 
 class ResourcesTest(node.NodeTest):
@@ -28,6 +39,37 @@ class ResourcesTest(node.NodeTest):
         one_processor = ["taskset", "-c", str(min(os.sched_getaffinity(0)))]
         self.assertEqual(workers(self.start_node(tracer=one_processor)), 1)
         self.assertEqual(workers(self.start_node("--threads=9", name="n2", tracer=one_processor)), 9)
+
+    def test_a_small_node_reports_the_cpu_time_of_its_serial_resources(self):
+        n1 = self.start_node("--threads=2", "--shards=1")
+        self.assertEqual(rocksdb_option(n1, "state", "allow_concurrent_memtable_write"), "false")
+
+        def all_were_busy():
+            n1.kv.Set(kv_pb2.SetRequest(key=b"a", value=bytes(10_000)), timeout=DEADLINE)
+            seconds = serial_seconds(n1)
+            return all(seconds[kind, "0"] > 0 for kind in ("replica", "state_writer", "log_writer", "peer_loop"))
+
+        node.wait_until("sets have taken CPU time on each resource", all_were_busy)
+        self.assertEqual(sorted(name for name in serial_seconds(n1) if name[0] in ("flush", "compaction")),
+                         [("compaction", "0"), ("flush", "0")])
+
+    def test_a_node_tells_the_cluster_how_busy_its_busiest_replica_is(self):
+        n1 = self.start_node()
+
+        def busiest_replica():
+            for _ in range(20):
+                n1.kv.Set(kv_pb2.SetRequest(key=b"a"), timeout=DEADLINE)
+            (described,) = n1.cluster.DescribeNodes(cluster_pb2.DescribeNodesRequest(), timeout=DEADLINE).nodes
+            return described.load.busiest_replica
+
+        self.assertLessEqual(node.wait_until("a replica was busy in the last second", busiest_replica), 1)
+
+    def test_a_large_node_has_more_storage_threads_and_no_single_state_writer(self):
+        n1 = self.start_node("--threads=16", "--memory=8GiB")
+        self.assertEqual(rocksdb_option(n1, "state", "allow_concurrent_memtable_write"), "true")
+        self.assertEqual(rocksdb_option(n1, "state", "max_background_compactions"), "4")
+        kinds = [kind for kind, _ in serial_seconds(n1)]
+        self.assertEqual([kinds.count(kind) for kind in ("client_loop", "flush", "state_writer")], [4, 3, 0])
 
     def test_only_bulk_reads_have_a_lower_priority_at_which_other_programs_could_starve_them(self):
         n1 = self.start_node()

@@ -181,6 +181,14 @@ for pair in transfer_64.transfer_64_tag atomic_get_64.batch_get_64 set_64_snapsh
     fail "the workloads $pair exited with $?"
   grep -qF "kv3.${pair}_ratio" pair.jsonl || fail "the ratio $pair is missing: $(cat pair.jsonl)"
 done
+"$bench" kv --nodes=3 --json --seconds=0.2 --runs=1 --shards=3 --only=kv3.serial.get >serial.jsonl ||
+  fail "the serial time was not measured"
+python3 - <<'PYTHON' || fail "the serial time is wrong: $(cat serial.jsonl)"
+import json
+values = {line["name"]: line["value"] for line in map(json.loads, open("serial.jsonl")) if "value" in line}
+assert 0 < values["kv3.serial.get.replica_us"] <= values["kv3.serial.get.serial_us"], values
+assert 0 < values["kv3.serial.get.serial_share"] < 1, values
+PYTHON
 "$bench" kv --nodes=3 --json --seconds=0.05 --runs=1 --round-trip=2 --only=kv3.contention.fenced >fenced.jsonl ||
   fail "the fenced writers exited with $?"
 for result in ratio failed min_commits; do

@@ -46,7 +46,7 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --quick             all but raft and kv on one node: run each program once and briefly, as a smoke test
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64,
                     kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000, kv3.keys_1m,
-                    kv3.get_512, kv3.contention, kv3.values_10kb or kv3.beyond_memory;
+                    kv3.get_512, kv3.contention, kv3.serial, kv3.values_10kb or kv3.beyond_memory;
                     remote: any of tell,ask_64,ask_1,stall;
                     scale: any of resize,data,split,doubling,sets,planner,swim,idle;
                     production: any of tls,memory; etcd: any of put,update,get,range,watch,list,resume,memory,auth;

@@ -93,7 +93,7 @@ std::vector<std::string> AllWorkloads() {
   std::vector<std::string> known = FirstClusterWorkloads();
   for (const ComparedPart& part : ComparedParts())
     known.insert(known.end(), part.workloads.begin(), part.workloads.end());
-  known.insert(known.end(), {"idle", "idle_1000"});
+  known.insert(known.end(), {"serial", "idle", "idle_1000"});
   std::ranges::copy(ContentionWorkloads(), std::back_inserter(known));
   return known;
 }
@@ -162,6 +162,9 @@ class ClusterBenchmark {
     absl::Status status = run_.InNewDirectory([this](const BenchRun& here) { return RunFirstCluster(here); });
     if (!IsFullRun()) return status;
     if (status.ok() && WantsAny(ContentionWorkloads())) status = run_.InNewDirectory(MeasureContention);
+    // An older node may not report its serial resources.
+    const bool wants_serial = WantsAny({"serial"}) && config_.baseline_node.empty();
+    if (status.ok() && wants_serial) status = run_.InNewDirectory(MeasureSerialTime);
     for (const ComparedPart& part : ComparedParts()) {
       if (!status.ok() || !WantsAny(part.workloads)) continue;
       status = run_.InNewDirectory([&](const BenchRun& here) { return part.measure(here, etcd_); });

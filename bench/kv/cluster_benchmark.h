@@ -30,6 +30,9 @@ absl::Status MeasureWatched(const BenchRun& run, TroupeCluster& nodes);
 std::vector<std::string> ContentionWorkloads();
 absl::Status MeasureContention(const BenchRun& run);
 
+// serial_time.cc: kv3.serial, the CPU time of the busiest serial resource for one call, on a cluster of its own.
+absl::Status MeasureSerialTime(const BenchRun& run);
+
 // These start clusters of their own. `etcd` is the path of the server to compare with, or empty.
 
 // watch_benchmark.cc: kv3.watch_latency and kv3.watch_1000, and kv3.watch_idle. A shard that was watched records its

@@ -31,7 +31,7 @@
 #include "kvstore/replica/writes/expiry_scheduler.h"
 #include "kvstore/replica/writes/parked_writes.h"
 #include "kvstore/replica/writes/proposal_queue.h"
-#include "kvstore/storage/compaction_plan.h"
+#include "kvstore/storage/busy_time.h"
 
 namespace troupe {
 

@@ -1,9 +1,10 @@
+#include "kvstore/storage/busy_time.h"
+
 #include <ctime>
 #include <set>
 
 #include "actor/base/mutex.h"
 #include "actor/base/random.h"
-#include "kvstore/storage/compaction_plan.h"
 
 namespace troupe {
 namespace {

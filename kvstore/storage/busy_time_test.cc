@@ -1,9 +1,10 @@
+#include "kvstore/storage/busy_time.h"
+
 #include <chrono>
 #include <ctime>
 #include <thread>
 
 #include "gtest/gtest.h"
-#include "kvstore/storage/compaction_plan.h"
 
 namespace troupe {
 namespace {

@@ -10,7 +10,7 @@
 #include "cluster/app/app_host.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/tracing/tracer.h"
-#include "kvstore/storage/compaction_plan.h"
+#include "kvstore/storage/busy_time.h"
 #include "server/access/audit_log.h"
 #include "server/http/metrics_text.h"
 #include "server/http/process_stats.h"

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kvstore/storage/compaction_plan.h"
+#include "kvstore/storage/busy_time.h"
 #include "server/http/process_stats.h"
 #include "support/text.h"
 #include "support/version.h"

@@ -30,7 +30,7 @@
 #include <utility>
 #include <vector>
 
-#include "kvstore/storage/compaction_plan.h"
+#include "kvstore/storage/busy_time.h"
 #include "kvstore/storage/rocksdb/deleted_ranges.h"
 #include "kvstore/storage/rocksdb/rocksdb_dropped_tables.h"
 #include "kvstore/storage/rocksdb/rocksdb_key_counter.h"

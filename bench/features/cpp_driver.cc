@@ -24,7 +24,7 @@
 namespace troupe {
 namespace {
 
-using Json = nlohmann::json;
+using JsonValue = nlohmann::json;
 
 constexpr absl::Duration kTimeout = absl::Seconds(30);
 
@@ -40,7 +40,7 @@ T Checked(absl::StatusOr<T> result) {
   return *std::move(result);
 }
 
-const std::string& Text(const Json& json) { return json.get_ref<const std::string&>(); }
+const std::string& Text(const JsonValue& json) { return json.get_ref<const std::string&>(); }
 
 std::string Decode(const std::string& base64) {
   std::string bytes;
@@ -51,10 +51,10 @@ std::string Decode(const std::string& base64) {
 std::string Encode(const std::string& bytes) { return absl::Base64Escape(bytes); }
 
 // Applies `convert` to the fields that hold bytes. Those of state pools hold numbers under the same names.
-void ConvertBytes(Json& json, std::string (*convert)(const std::string&), bool holds_bytes = false) {
+void ConvertBytes(JsonValue& json, std::string (*convert)(const std::string&), bool holds_bytes = false) {
   if (json.is_string() && holds_bytes) json = convert(Text(json));
   if (json.is_array()) {
-    for (Json& item : json) ConvertBytes(item, convert, holds_bytes);
+    for (JsonValue& item : json) ConvertBytes(item, convert, holds_bytes);
   } else if (json.is_object()) {
     for (const auto& [name, field] : json.items()) {
       if (name == "reply") continue;  // an actor's own JSON
@@ -67,12 +67,12 @@ void ConvertBytes(Json& json, std::string (*convert)(const std::string&), bool h
 // Keeps the replies and events until Flush.
 class Output {
  public:
-  void Reply(int id, Json reply) {
+  void Reply(int id, JsonValue reply) {
     const MutexLock lock(mutex_);
     lines_.push_back({{"id", id}, {"ok", std::move(reply)}});
   }
 
-  void Emit(int stream, Json event) {
+  void Emit(int stream, JsonValue event) {
     const MutexLock lock(mutex_);
     lines_.push_back({{"stream", stream}, {"event", std::move(event)}});
     if (++events_[stream] == awaited_) changed_.NotifyAll();
@@ -87,7 +87,7 @@ class Output {
 
   void Flush() {
     const MutexLock lock(mutex_);
-    for (Json& line : std::exchange(lines_, {})) {
+    for (JsonValue& line : std::exchange(lines_, {})) {
       ConvertBytes(line, Encode);
       std::cout << line << "\n";
     }
@@ -96,13 +96,13 @@ class Output {
  private:
   Mutex mutex_;
   CondVar changed_;
-  std::vector<Json> lines_ TROUPE_GUARDED_BY(mutex_);
+  std::vector<JsonValue> lines_ TROUPE_GUARDED_BY(mutex_);
   std::map<int, int> events_ TROUPE_GUARDED_BY(mutex_);  // their number, by stream
   int awaited_ TROUPE_GUARDED_BY(mutex_) = 0;
 };
 
-struct Session {
-  explicit Session(const std::vector<std::string>& endpoints)
+struct DriverClients {
+  explicit DriverClients(const std::vector<std::string>& endpoints)
       : keys(endpoints), actors(endpoints), messaging(endpoints) {}
 
   Client keys;
@@ -115,10 +115,10 @@ struct Session {
 // Runs the commands of one script.
 class Caller {
  public:
-  explicit Caller(Session& session) : session_(session), client_(session.keys), messaging_(session.messaging) {}
+  explicit Caller(DriverClients& session) : session_(session), client_(session.keys), messaging_(session.messaging) {}
 
-  Json Run(const Json& c) {
-    using Method = Json (Caller::*)(const Json&);
+  JsonValue Run(const JsonValue& c) {
+    using Method = JsonValue (Caller::*)(const JsonValue&);
     static const auto& methods = *new std::map<std::string, Method>{
         {"get", &Caller::Get},
         {"set", &Caller::Set},
@@ -146,37 +146,37 @@ class Caller {
   }
 
  private:
-  Json Get(const Json& c) { return {{"value", Checked(client_.Get(Text(c["key"]), kTimeout).Wait()).value}}; }
+  JsonValue Get(const JsonValue& c) { return {{"value", Checked(client_.Get(Text(c["key"]), kTimeout).Wait()).value}}; }
 
-  Json Set(const Json& c) {
+  JsonValue Set(const JsonValue& c) {
     const SetOptions options = {.lease = c.contains("granted") ? lease_->id() : 0};
     Checked(client_.Set(Text(c["key"]), Text(c["value"]), options, kTimeout).Wait());
     return {};
   }
 
-  Json BatchGet(const Json& c) {
-    Json entries;
+  JsonValue BatchGet(const JsonValue& c) {
+    JsonValue entries;
     for (std::optional<KvApi::KeyValue>& entry : Checked(client_.BatchGet(c["keys"], kTimeout).Wait())) {
       entries.emplace_back()["value"] = entry ? std::move(entry->value) : "";
     }
     return {{"entries", std::move(entries)}};
   }
 
-  Json BatchWrite(const Json& c) {
+  JsonValue BatchWrite(const JsonValue& c) {
     std::vector<KvApi::Write> writes;
-    for (const Json& write : c["writes"]) writes.push_back({Text(write["key"]), Text(write["value"])});
+    for (const JsonValue& write : c["writes"]) writes.push_back({Text(write["key"]), Text(write["value"])});
     for (const auto& result : Checked(client_.WriteEach(std::move(writes), kTimeout).Wait())) Check(result.status());
     return {};
   }
 
-  Json Commit(const Json& c) {
+  JsonValue Commit(const JsonValue& c) {
     Txn txn;
-    for (const Json& test : c["compare"]) txn.If(Txn::Version(test["key"]) == std::stoull(Text(test["version"])));
-    for (const Json& put : c["success"]) txn.Then(Txn::Put(put["key"], put["value"]));
+    for (const JsonValue& test : c["compare"]) txn.If(Txn::Version(test["key"]) == std::stoull(Text(test["version"])));
+    for (const JsonValue& put : c["success"]) txn.Then(Txn::Put(put["key"], put["value"]));
     return {{"succeeded", Checked(client_.Commit(txn, kTimeout).Wait()).succeeded}};
   }
 
-  Json Tally(const Json& c) {
+  JsonValue Tally(const JsonValue& c) {
     uint64_t count = 0;
     uint64_t bytes = 0;
     KvApi::KeyValue last;
@@ -199,11 +199,11 @@ class Caller {
     return {{"count", count}, {"bytes", bytes}, {"key", last.key}, {"value", last.value}};
   }
 
-  Json DeleteRange(const Json& c) {
+  JsonValue DeleteRange(const JsonValue& c) {
     return {{"deleted", std::to_string(Checked(client_.DeleteRange(Text(c["prefix"]), {}, kTimeout)))}};
   }
 
-  Json Watch(const Json& c) {
+  JsonValue Watch(const JsonValue& c) {
     const int stream = c["id"];
     std::unique_ptr<KeyWatch> watch = Checked(client_.Watch(Text(c["key"]), {.prefix = true}, kTimeout));
     session_.streams[stream] =
@@ -218,55 +218,55 @@ class Caller {
     return {};
   }
 
-  Json AwaitEvents(const Json& c) {
+  JsonValue AwaitEvents(const JsonValue& c) {
     session_.output.AwaitEvents(c["stream"], c["count"]);
     return {};
   }
 
-  Json Close(const Json& c) {
+  JsonValue Close(const JsonValue& c) {
     session_.streams.erase(c["stream"].get<int>());
     return {};
   }
 
-  Json Grant(const Json& c) {
+  JsonValue Grant(const JsonValue& c) {
     const absl::Duration ttl = absl::Milliseconds(c["ttl_ms"].get<int64_t>());
     lease_ = std::make_unique<LeaseKeeper>(client_.leases(), Checked(client_.leases().Grant(ttl, kTimeout)));
     return {};
   }
 
-  Json Revoke(const Json&) {
+  JsonValue Revoke(const JsonValue&) {
     Checked(client_.leases().Revoke(lease_->id(), kTimeout));
     lease_.reset();
     return {};
   }
 
-  Json Lock(const Json& c) {
+  JsonValue Lock(const JsonValue& c) {
     lock_has_own_lease_ = !c.contains("granted");
     if (lock_has_own_lease_) Grant(c);
     lock_ = Checked(client_.locks().Lock(Text(c["name"]), lease_->id()));
     return {{"token", std::to_string(lock_.token)}};
   }
 
-  Json Unlock(const Json& c) {
+  JsonValue Unlock(const JsonValue& c) {
     if (lock_has_own_lease_) return Revoke(c);
     Checked(client_.locks().Unlock(lock_, kTimeout));
     return {};
   }
 
-  Json Ask(const Json& c) {
+  JsonValue Ask(const JsonValue& c) {
     const actor::v1::Reply reply = Checked(
         session_.actors.AskJson(Text(c["actor"]), Text(c["method"]), c["arg"].dump(), {.timeout = kTimeout}).Wait());
-    return {{"reply", Json::parse(reply.json())}};
+    return {{"reply", JsonValue::parse(reply.json())}};
   }
 
-  Json Publish(const Json& c) {
+  JsonValue Publish(const JsonValue& c) {
     std::vector<PubSubMessage> messages;
-    for (const Json& data : c["data"]) messages.push_back({.topic = c["topic"], .data = data});
+    for (const JsonValue& data : c["data"]) messages.push_back({.topic = c["topic"], .data = data});
     Check(messaging_.PublishAll(messages, kTimeout));
     return {};
   }
 
-  Json Subscribe(const Json& c) {
+  JsonValue Subscribe(const JsonValue& c) {
     const int stream = c["id"];
     const auto opened = std::make_shared<std::promise<void>>();
     session_.streams[stream] =
@@ -281,13 +281,13 @@ class Caller {
     return {};
   }
 
-  Json Append(const Json& c) {
+  JsonValue Append(const JsonValue& c) {
     std::vector<TopicRecord> records;
-    for (const Json& message : c["messages"]) records.push_back({message["data"], message["subject"]});
+    for (const JsonValue& message : c["messages"]) records.push_back({message["data"], message["subject"]});
     return {{"sequence", std::to_string(Checked(messaging_.topic(c["topic"]).AppendAll(records, {}, kTimeout)))}};
   }
 
-  Json Take(const Json& c) {
+  JsonValue Take(const JsonValue& c) {
     const size_t count = c["count"];
     std::vector<std::string> sequences;
     std::stop_source stop;
@@ -300,18 +300,18 @@ class Caller {
     return {{"sequences", sequences}};
   }
 
-  Json GetState(const Json& c) {
-    return {{"value", Json::parse(Checked(messaging_.state_pool(c["pool"]).Get(c["path"], kTimeout)).json)}};
+  JsonValue GetState(const JsonValue& c) {
+    return {{"value", JsonValue::parse(Checked(messaging_.state_pool(c["pool"]).Get(c["path"], kTimeout)).json)}};
   }
 
-  Json UpdateState(const Json& c) {
+  JsonValue UpdateState(const JsonValue& c) {
     std::vector<StateEdit> edits;
-    for (const Json& add : c["operations"]) edits.push_back(StateEdit::Add(add["path"], add["value"].dump()));
+    for (const JsonValue& add : c["operations"]) edits.push_back(StateEdit::Add(add["path"], add["value"].dump()));
     Checked(messaging_.state_pool(c["pool"]).Update(edits, 0, kTimeout));
     return {};
   }
 
-  Session& session_;
+  DriverClients& session_;
   Client& client_;
   MessagingClient& messaging_;
   std::unique_ptr<LeaseKeeper> lease_;
@@ -319,23 +319,23 @@ class Caller {
   bool lock_has_own_lease_ = false;
 };
 
-void Play(Session& session, const Json& scripts) {
+void Play(DriverClients& session, const JsonValue& scripts) {
   std::vector<std::jthread> threads;
-  for (const Json& script : scripts) {
+  for (const JsonValue& script : scripts) {
     threads.emplace_back([&] {
       Caller caller(session);
-      for (const Json& c : script) session.output.Reply(c["id"], caller.Run(c));
+      for (const JsonValue& c : script) session.output.Reply(c["id"], caller.Run(c));
     });
   }
 }
 
 void Serve() {
-  std::unique_ptr<Session> session;
-  Json scripts;
+  std::unique_ptr<DriverClients> session;
+  JsonValue scripts;
   for (std::string line; std::getline(std::cin, line);) {
-    Json c = Json::parse(line);
+    JsonValue c = JsonValue::parse(line);
     if (c["op"] == "connect") {
-      session = std::make_unique<Session>(c["endpoints"].get<std::vector<std::string>>());
+      session = std::make_unique<DriverClients>(c["endpoints"].get<std::vector<std::string>>());
     } else if (c["op"] == "load") {
       scripts = std::move(c["scripts"]);
       ConvertBytes(scripts, Decode);
@@ -344,7 +344,7 @@ void Serve() {
     } else {
       session->output.Flush();
     }
-    std::cout << Json{{"id", c["id"]}, {"ok", nullptr}} << "\n" << std::flush;
+    std::cout << JsonValue{{"id", c["id"]}, {"ok", nullptr}} << "\n" << std::flush;
   }
 }
 

@@ -220,7 +220,7 @@ RocksDbStateStore::RocksDbStateStore(std::string directory, std::unique_ptr<rock
       key_counter_(*db_, FirstEmptyState(*db_, {kOrdered, kData})),
       actor_row_counter_(*db_, FirstEmptyState(*db_, {kSystem}), SystemKind::kActor),
       etcd_row_counter_(*db_, FirstEmptyState(*db_, {kSystem}), SystemKind::kEtcd),
-      row_cache_(budget.row_cache_bytes) {
+      record_cache_(budget.row_cache_bytes) {
   if (!budget.concurrent_state_writes) serial_writer_.emplace(BusyTime::kStateWriter, "0");
 }
 
@@ -260,7 +260,7 @@ absl::StatusOr<RowLayout> RocksDbStateStore::LayoutFor(StateId state, const Stat
 }
 
 void RocksDbStateStore::OnWritten(StateId state, const StateChange& change) {
-  row_cache_.OnWritten(state, change);
+  record_cache_.OnWritten(state, change);
   sparse_prefixes_.Record(state, change);
   key_counter_.Record(state, change);
   actor_row_counter_.Record(state, change);
@@ -372,9 +372,9 @@ absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::v
     const auto& [kind, name] = keys[i];
     // The cache knows no snapshots.
     const bool cacheable = from == ReadFrom::kMemory && kind == SystemKind::kNone;
-    if (cacheable) reading.records[i] = row_cache_.Find(state, name);
+    if (cacheable) reading.records[i] = record_cache_.Find(state, name);
     if (reading.records[i].has_value()) continue;
-    const RowCache::Ticket ticket = cacheable ? row_cache_.BeginRead(state) : RowCache::Ticket();
+    const RecordCache::Ticket ticket = cacheable ? record_cache_.BeginRead(state) : RecordCache::Ticket();
     row.Reset();
     const std::string key = kind == SystemKind::kNone ? DataKey(state, *layout, name) : SystemKey(state, kind, name);
     const rocksdb::Status found = db_->Get(options, db_->DefaultColumnFamily(), key, &row);
@@ -384,7 +384,7 @@ absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::v
     if (from == ReadFrom::kMemory && row.empty()) return absl::UnavailableError("the key is not in memory");
     absl::StatusOr<Record> record = DecodeRecord(View(row), /*with_value=*/true);
     if (!record.ok()) return record.status();
-    if (cacheable) row_cache_.Add(state, ticket, name, *record);
+    if (cacheable) record_cache_.Add(state, ticket, name, *record);
     reading.records[i] = *std::move(record);
   }
   return reading;
@@ -482,7 +482,7 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
     written = db_->Write(WithoutLog(), writer.batch());
   }
   if (!written.ok()) return ToStatus(written, "write to", directory_);
-  row_cache_.Forget(state);
+  record_cache_.Forget(state);
   sparse_prefixes_.Forget(state);
   key_counter_.Forget(state);
   actor_row_counter_.Forget(state);
@@ -507,7 +507,7 @@ absl::Status RocksDbStateStore::GiveUp() {
 
 EngineCounts RocksDbStateStore::counts() const {
   EngineCounts counts = CountsOf(*db_);
-  counts.emplace_back("row_cache_hits", row_cache_.hits());
+  counts.emplace_back("row_cache_hits", record_cache_.hits());
   return counts;
 }
 

@@ -32,12 +32,12 @@
 
 #include "kvstore/storage/busy_time.h"
 #include "kvstore/storage/rocksdb/deleted_ranges.h"
+#include "kvstore/storage/rocksdb/record_cache.h"
 #include "kvstore/storage/rocksdb/rocksdb_dropped_tables.h"
 #include "kvstore/storage/rocksdb/rocksdb_key_counter.h"
 #include "kvstore/storage/rocksdb/rocksdb_layout_cache.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_sizes.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
-#include "kvstore/storage/rocksdb/row_cache.h"
 #include "kvstore/storage/rocksdb/sparse_prefixes.h"
 #include "kvstore/storage/state_store.h"
 
@@ -118,7 +118,7 @@ class RocksDbStateStore final : public StateStore {
   DeletedRanges dropped_;
   DeletedRanges slow_ranges_;
   SparsePrefixes sparse_prefixes_;
-  RowCache row_cache_;
+  RecordCache record_cache_;
   std::optional<BusyTime> serial_writer_;  // none if writes are concurrent
   std::atomic<int> ingestions_ = 0;        // those in progress
 };

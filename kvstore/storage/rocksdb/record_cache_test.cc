@@ -1,4 +1,4 @@
-#include "kvstore/storage/rocksdb/row_cache.h"
+#include "kvstore/storage/rocksdb/record_cache.h"
 
 #include <map>
 #include <optional>
@@ -10,23 +10,23 @@
 namespace troupe {
 namespace {
 
-class RowCacheTest : public testing::Test {
+class RecordCacheTest : public testing::Test {
  protected:
   static constexpr StateId kState{1};
   static constexpr size_t kBytes = 64 << 10;
 
   void Add(const std::string& key, const Record& record) { cache_.Add(kState, cache_.BeginRead(kState), key, record); }
 
-  RowCache cache_{kBytes};
+  RecordCache cache_{kBytes};
 };
 
-TEST_F(RowCacheTest, WritesUpdateOnlyTheRecordsThatWereRead) {
+TEST_F(RecordCacheTest, WritesUpdateOnlyTheRecordsThatWereRead) {
   for (const char* key : {"changed", "deleted", "grown"}) Add(key, {"old", 1});
   cache_.OnWritten(kState, {.writes = {{"changed", "first", 2},
                                        {"changed", "second", 3, 99},
                                        {.key = "changed", .value = "row", .revision = 4, .kind = SystemKind::kAuth},
                                        {"deleted", std::nullopt, 5},
-                                       {"grown", std::string(RowCache::kBucketBytes, 'x'), 6},
+                                       {"grown", std::string(RecordCache::kBucketBytes, 'x'), 6},
                                        {"unread", "new", 7}}});
   EXPECT_EQ(cache_.Find(kState, "changed"), (Record{"second", 3, 99}));
   for (const char* key : {"deleted", "grown", "unread"}) EXPECT_EQ(cache_.Find(kState, key), std::nullopt) << key;
@@ -34,8 +34,8 @@ TEST_F(RowCacheTest, WritesUpdateOnlyTheRecordsThatWereRead) {
   EXPECT_EQ(cache_.hits(), 1u);
 }
 
-TEST_F(RowCacheTest, ARecordThatWasReadBeforeAWriteOrADropIsNotAdded) {
-  RowCache::Ticket ticket = cache_.BeginRead(kState);
+TEST_F(RecordCacheTest, ARecordThatWasReadBeforeAWriteOrADropIsNotAdded) {
+  RecordCache::Ticket ticket = cache_.BeginRead(kState);
   cache_.OnWritten(kState, {.writes = {{"key", "new", 2}}});
   cache_.Add(kState, ticket, "key", {"old", 1});
   EXPECT_EQ(cache_.Find(kState, "key"), std::nullopt);
@@ -46,7 +46,7 @@ TEST_F(RowCacheTest, ARecordThatWasReadBeforeAWriteOrADropIsNotAdded) {
   EXPECT_EQ(cache_.Find(kState, "key"), std::nullopt);
 }
 
-TEST_F(RowCacheTest, NewRecordsEvictOldOnesWithinTheBudget) {
+TEST_F(RecordCacheTest, NewRecordsEvictOldOnesWithinTheBudget) {
   constexpr int kKeys = 10'000;
   const Record record{std::string(100, 'x'), 1};
   for (int i = 0; i < kKeys; ++i) {

@@ -1,4 +1,4 @@
-#include "kvstore/storage/rocksdb/row_cache.h"
+#include "kvstore/storage/rocksdb/record_cache.h"
 
 #include <xxhash.h>
 
@@ -15,13 +15,13 @@ uint64_t HashOfRow(StateId state, std::string_view key) {
 
 }  // namespace
 
-RowCache::Bucket::Row RowCache::Bucket::RowAt(size_t offset) const {
+RecordCache::Bucket::Row RecordCache::Bucket::RowAt(size_t offset) const {
   Row row{.header = {}, .offset = offset};
   std::memcpy(&row.header, &rows_[offset], sizeof(Header));
   return row;
 }
 
-std::optional<RowCache::Bucket::Row> RowCache::Bucket::Find(StateId state, std::string_view key) const {
+std::optional<RecordCache::Bucket::Row> RecordCache::Bucket::Find(StateId state, std::string_view key) const {
   for (size_t offset = 0; offset < rows_.size();) {
     const Row row = RowAt(offset);
     const std::string_view row_key(rows_.data() + offset + sizeof(Header), row.header.key_bytes);
@@ -31,16 +31,16 @@ std::optional<RowCache::Bucket::Row> RowCache::Bucket::Find(StateId state, std::
   return std::nullopt;
 }
 
-std::string_view RowCache::Bucket::ValueOf(const Row& row) const {
+std::string_view RecordCache::Bucket::ValueOf(const Row& row) const {
   return {rows_.data() + row.offset + sizeof(Header) + row.header.key_bytes, row.header.value_bytes};
 }
 
-void RowCache::Bucket::Erase(const Row& row) {
+void RecordCache::Bucket::Erase(const Row& row) {
   const auto begin = rows_.begin() + static_cast<std::ptrdiff_t>(row.offset);
   rows_.erase(begin, begin + static_cast<std::ptrdiff_t>(row.header.row_bytes()));
 }
 
-void RowCache::Bucket::Append(const Header& header, std::string_view key, std::string_view value) {
+void RecordCache::Bucket::Append(const Header& header, std::string_view key, std::string_view value) {
   if (header.row_bytes() > kBucketBytes) return;
   while (rows_.size() + header.row_bytes() > kBucketBytes) Erase(RowAt(0));
   rows_.reserve(rows_.size() + header.row_bytes());  // by itself, a vector would grow beyond kBucketBytes
@@ -48,15 +48,15 @@ void RowCache::Bucket::Append(const Header& header, std::string_view key, std::s
   for (const std::string_view part : {header_bytes, key, value}) rows_.insert(rows_.end(), part.begin(), part.end());
 }
 
-RowCache::RowCache(size_t max_bytes)
+RecordCache::RecordCache(size_t max_bytes)
     : buckets_per_stripe_(std::max<size_t>(max_bytes / kStripes / (sizeof(Bucket) + kBucketBytes), 1)) {}
 
-RowCache::Bucket& RowCache::BucketOf(Stripe& stripe, uint64_t hash) const {
+RecordCache::Bucket& RecordCache::BucketOf(Stripe& stripe, uint64_t hash) const {
   if (stripe.buckets.empty()) stripe.buckets.resize(buckets_per_stripe_);
   return stripe.buckets[hash / kStripes % buckets_per_stripe_];
 }
 
-std::optional<Record> RowCache::Find(StateId state, std::string_view key) {
+std::optional<Record> RecordCache::Find(StateId state, std::string_view key) {
   const uint64_t hash = HashOfRow(state, key);
   Stripe& stripe = stripes_[hash % kStripes];
   MutexLock lock(stripe.mutex);
@@ -67,13 +67,13 @@ std::optional<Record> RowCache::Find(StateId state, std::string_view key) {
   return Record{std::string(bucket.ValueOf(*row)), row->header.version, row->header.expires};
 }
 
-RowCache::Ticket RowCache::BeginRead(StateId state) {
+RecordCache::Ticket RecordCache::BeginRead(StateId state) {
   StateCounters& counters = CountersOf(state);
   if (!counters.was_read) counters.was_read = true;
   return Ticket{counters.writes.load()};
 }
 
-void RowCache::Add(StateId state, Ticket ticket, std::string_view key, const Record& record) {
+void RecordCache::Add(StateId state, Ticket ticket, std::string_view key, const Record& record) {
   if (key.size() + record.value.size() > kBucketBytes) return;
   const uint64_t hash = HashOfRow(state, key);
   Stripe& stripe = stripes_[hash % kStripes];
@@ -90,7 +90,7 @@ void RowCache::Add(StateId state, Ticket ticket, std::string_view key, const Rec
                 key, record.value);
 }
 
-void RowCache::OnWritten(StateId state, const StateChange& change) {
+void RecordCache::OnWritten(StateId state, const StateChange& change) {
   // Both change rows that `writes` does not name.
   if (change.replaces.has_value() || change.layout.has_value()) return Forget(state);
   StateCounters& counters = CountersOf(state);
@@ -113,13 +113,13 @@ void RowCache::OnWritten(StateId state, const StateChange& change) {
   }
 }
 
-void RowCache::Forget(StateId state) {
+void RecordCache::Forget(StateId state) {
   StateCounters& counters = CountersOf(state);
   ++counters.writes;
   ++counters.epoch;
 }
 
-uint64_t RowCache::hits() const {
+uint64_t RecordCache::hits() const {
   uint64_t total = 0;
   for (const Stripe& stripe : stripes_) {
     MutexLock lock(stripe.mutex);

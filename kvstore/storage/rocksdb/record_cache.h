@@ -4,8 +4,8 @@
 // Reads fill it, and writes update the records that it has. So a replica that is only written to pays nothing for it.
 //
 //   Threads: any. One caller at a time writes to a state, as in StateStore.
-#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROW_CACHE_H_
-#define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROW_CACHE_H_
+#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_RECORD_CACHE_H_
+#define TROUPE_KVSTORE_STORAGE_ROCKSDB_RECORD_CACHE_H_
 
 #include <array>
 #include <atomic>
@@ -20,12 +20,12 @@
 
 namespace troupe {
 
-class RowCache {
+class RecordCache {
  public:
   // A bucket holds as many rows as fit, and evicts its oldest for a new one. A larger row is not cached.
   static constexpr size_t kBucketBytes = 512;
 
-  explicit RowCache(size_t max_bytes);
+  explicit RecordCache(size_t max_bytes);
 
   std::optional<Record> Find(StateId state, std::string_view key);
 
@@ -91,4 +91,4 @@ class RowCache {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_ROW_CACHE_H_
+#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_RECORD_CACHE_H_

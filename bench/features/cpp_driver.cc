@@ -24,7 +24,7 @@
 namespace troupe {
 namespace {
 
-using JsonValue = nlohmann::json;
+using DriverJson = nlohmann::json;
 
 constexpr absl::Duration kTimeout = absl::Seconds(30);
 
@@ -40,7 +40,7 @@ T Checked(absl::StatusOr<T> result) {
   return *std::move(result);
 }
 
-const std::string& Text(const JsonValue& json) { return json.get_ref<const std::string&>(); }
+const std::string& Text(const DriverJson& json) { return json.get_ref<const std::string&>(); }
 
 std::string Decode(const std::string& base64) {
   std::string bytes;
@@ -51,10 +51,10 @@ std::string Decode(const std::string& base64) {
 std::string Encode(const std::string& bytes) { return absl::Base64Escape(bytes); }
 
 // Applies `convert` to the fields that hold bytes. Those of state pools hold numbers under the same names.
-void ConvertBytes(JsonValue& json, std::string (*convert)(const std::string&), bool holds_bytes = false) {
+void ConvertBytes(DriverJson& json, std::string (*convert)(const std::string&), bool holds_bytes = false) {
   if (json.is_string() && holds_bytes) json = convert(Text(json));
   if (json.is_array()) {
-    for (JsonValue& item : json) ConvertBytes(item, convert, holds_bytes);
+    for (DriverJson& item : json) ConvertBytes(item, convert, holds_bytes);
   } else if (json.is_object()) {
     for (const auto& [name, field] : json.items()) {
       if (name == "reply") continue;  // an actor's own JSON
@@ -67,12 +67,12 @@ void ConvertBytes(JsonValue& json, std::string (*convert)(const std::string&), b
 // Keeps the replies and events until Flush.
 class Output {
  public:
-  void Reply(int id, JsonValue reply) {
+  void Reply(int id, DriverJson reply) {
     const MutexLock lock(mutex_);
     lines_.push_back({{"id", id}, {"ok", std::move(reply)}});
   }
 
-  void Emit(int stream, JsonValue event) {
+  void Emit(int stream, DriverJson event) {
     const MutexLock lock(mutex_);
     lines_.push_back({{"stream", stream}, {"event", std::move(event)}});
     if (++events_[stream] == awaited_) changed_.NotifyAll();
@@ -87,7 +87,7 @@ class Output {
 
   void Flush() {
     const MutexLock lock(mutex_);
-    for (JsonValue& line : std::exchange(lines_, {})) {
+    for (DriverJson& line : std::exchange(lines_, {})) {
       ConvertBytes(line, Encode);
       std::cout << line << "\n";
     }
@@ -96,7 +96,7 @@ class Output {
  private:
   Mutex mutex_;
   CondVar changed_;
-  std::vector<JsonValue> lines_ TROUPE_GUARDED_BY(mutex_);
+  std::vector<DriverJson> lines_ TROUPE_GUARDED_BY(mutex_);
   std::map<int, int> events_ TROUPE_GUARDED_BY(mutex_);  // their number, by stream
   int awaited_ TROUPE_GUARDED_BY(mutex_) = 0;
 };
@@ -117,8 +117,8 @@ class Caller {
  public:
   explicit Caller(DriverClients& session) : session_(session), client_(session.keys), messaging_(session.messaging) {}
 
-  JsonValue Run(const JsonValue& c) {
-    using Method = JsonValue (Caller::*)(const JsonValue&);
+  DriverJson Run(const DriverJson& c) {
+    using Method = DriverJson (Caller::*)(const DriverJson&);
     static const auto& methods = *new std::map<std::string, Method>{
         {"get", &Caller::Get},
         {"set", &Caller::Set},
@@ -146,37 +146,39 @@ class Caller {
   }
 
  private:
-  JsonValue Get(const JsonValue& c) { return {{"value", Checked(client_.Get(Text(c["key"]), kTimeout).Wait()).value}}; }
+  DriverJson Get(const DriverJson& c) {
+    return {{"value", Checked(client_.Get(Text(c["key"]), kTimeout).Wait()).value}};
+  }
 
-  JsonValue Set(const JsonValue& c) {
+  DriverJson Set(const DriverJson& c) {
     const SetOptions options = {.lease = c.contains("granted") ? lease_->id() : 0};
     Checked(client_.Set(Text(c["key"]), Text(c["value"]), options, kTimeout).Wait());
     return {};
   }
 
-  JsonValue BatchGet(const JsonValue& c) {
-    JsonValue entries;
+  DriverJson BatchGet(const DriverJson& c) {
+    DriverJson entries;
     for (std::optional<KvApi::KeyValue>& entry : Checked(client_.BatchGet(c["keys"], kTimeout).Wait())) {
       entries.emplace_back()["value"] = entry ? std::move(entry->value) : "";
     }
     return {{"entries", std::move(entries)}};
   }
 
-  JsonValue BatchWrite(const JsonValue& c) {
+  DriverJson BatchWrite(const DriverJson& c) {
     std::vector<KvApi::Write> writes;
-    for (const JsonValue& write : c["writes"]) writes.push_back({Text(write["key"]), Text(write["value"])});
+    for (const DriverJson& write : c["writes"]) writes.push_back({Text(write["key"]), Text(write["value"])});
     for (const auto& result : Checked(client_.WriteEach(std::move(writes), kTimeout).Wait())) Check(result.status());
     return {};
   }
 
-  JsonValue Commit(const JsonValue& c) {
+  DriverJson Commit(const DriverJson& c) {
     Txn txn;
-    for (const JsonValue& test : c["compare"]) txn.If(Txn::Version(test["key"]) == std::stoull(Text(test["version"])));
-    for (const JsonValue& put : c["success"]) txn.Then(Txn::Put(put["key"], put["value"]));
+    for (const DriverJson& test : c["compare"]) txn.If(Txn::Version(test["key"]) == std::stoull(Text(test["version"])));
+    for (const DriverJson& put : c["success"]) txn.Then(Txn::Put(put["key"], put["value"]));
     return {{"succeeded", Checked(client_.Commit(txn, kTimeout).Wait()).succeeded}};
   }
 
-  JsonValue Tally(const JsonValue& c) {
+  DriverJson Tally(const DriverJson& c) {
     uint64_t count = 0;
     uint64_t bytes = 0;
     KvApi::KeyValue last;
@@ -199,11 +201,11 @@ class Caller {
     return {{"count", count}, {"bytes", bytes}, {"key", last.key}, {"value", last.value}};
   }
 
-  JsonValue DeleteRange(const JsonValue& c) {
+  DriverJson DeleteRange(const DriverJson& c) {
     return {{"deleted", std::to_string(Checked(client_.DeleteRange(Text(c["prefix"]), {}, kTimeout)))}};
   }
 
-  JsonValue Watch(const JsonValue& c) {
+  DriverJson Watch(const DriverJson& c) {
     const int stream = c["id"];
     std::unique_ptr<KeyWatch> watch = Checked(client_.Watch(Text(c["key"]), {.prefix = true}, kTimeout));
     session_.streams[stream] =
@@ -218,55 +220,55 @@ class Caller {
     return {};
   }
 
-  JsonValue AwaitEvents(const JsonValue& c) {
+  DriverJson AwaitEvents(const DriverJson& c) {
     session_.output.AwaitEvents(c["stream"], c["count"]);
     return {};
   }
 
-  JsonValue Close(const JsonValue& c) {
+  DriverJson Close(const DriverJson& c) {
     session_.streams.erase(c["stream"].get<int>());
     return {};
   }
 
-  JsonValue Grant(const JsonValue& c) {
+  DriverJson Grant(const DriverJson& c) {
     const absl::Duration ttl = absl::Milliseconds(c["ttl_ms"].get<int64_t>());
     lease_ = std::make_unique<LeaseKeeper>(client_.leases(), Checked(client_.leases().Grant(ttl, kTimeout)));
     return {};
   }
 
-  JsonValue Revoke(const JsonValue&) {
+  DriverJson Revoke(const DriverJson&) {
     Checked(client_.leases().Revoke(lease_->id(), kTimeout));
     lease_.reset();
     return {};
   }
 
-  JsonValue Lock(const JsonValue& c) {
+  DriverJson Lock(const DriverJson& c) {
     lock_has_own_lease_ = !c.contains("granted");
     if (lock_has_own_lease_) Grant(c);
     lock_ = Checked(client_.locks().Lock(Text(c["name"]), lease_->id()));
     return {{"token", std::to_string(lock_.token)}};
   }
 
-  JsonValue Unlock(const JsonValue& c) {
+  DriverJson Unlock(const DriverJson& c) {
     if (lock_has_own_lease_) return Revoke(c);
     Checked(client_.locks().Unlock(lock_, kTimeout));
     return {};
   }
 
-  JsonValue Ask(const JsonValue& c) {
+  DriverJson Ask(const DriverJson& c) {
     const actor::v1::Reply reply = Checked(
         session_.actors.AskJson(Text(c["actor"]), Text(c["method"]), c["arg"].dump(), {.timeout = kTimeout}).Wait());
-    return {{"reply", JsonValue::parse(reply.json())}};
+    return {{"reply", DriverJson::parse(reply.json())}};
   }
 
-  JsonValue Publish(const JsonValue& c) {
+  DriverJson Publish(const DriverJson& c) {
     std::vector<PubSubMessage> messages;
-    for (const JsonValue& data : c["data"]) messages.push_back({.topic = c["topic"], .data = data});
+    for (const DriverJson& data : c["data"]) messages.push_back({.topic = c["topic"], .data = data});
     Check(messaging_.PublishAll(messages, kTimeout));
     return {};
   }
 
-  JsonValue Subscribe(const JsonValue& c) {
+  DriverJson Subscribe(const DriverJson& c) {
     const int stream = c["id"];
     const auto opened = std::make_shared<std::promise<void>>();
     session_.streams[stream] =
@@ -281,13 +283,13 @@ class Caller {
     return {};
   }
 
-  JsonValue Append(const JsonValue& c) {
+  DriverJson Append(const DriverJson& c) {
     std::vector<TopicRecord> records;
-    for (const JsonValue& message : c["messages"]) records.push_back({message["data"], message["subject"]});
+    for (const DriverJson& message : c["messages"]) records.push_back({message["data"], message["subject"]});
     return {{"sequence", std::to_string(Checked(messaging_.topic(c["topic"]).AppendAll(records, {}, kTimeout)))}};
   }
 
-  JsonValue Take(const JsonValue& c) {
+  DriverJson Take(const DriverJson& c) {
     const size_t count = c["count"];
     std::vector<std::string> sequences;
     std::stop_source stop;
@@ -300,13 +302,13 @@ class Caller {
     return {{"sequences", sequences}};
   }
 
-  JsonValue GetState(const JsonValue& c) {
-    return {{"value", JsonValue::parse(Checked(messaging_.state_pool(c["pool"]).Get(c["path"], kTimeout)).json)}};
+  DriverJson GetState(const DriverJson& c) {
+    return {{"value", DriverJson::parse(Checked(messaging_.state_pool(c["pool"]).Get(c["path"], kTimeout)).json)}};
   }
 
-  JsonValue UpdateState(const JsonValue& c) {
+  DriverJson UpdateState(const DriverJson& c) {
     std::vector<StateEdit> edits;
-    for (const JsonValue& add : c["operations"]) edits.push_back(StateEdit::Add(add["path"], add["value"].dump()));
+    for (const DriverJson& add : c["operations"]) edits.push_back(StateEdit::Add(add["path"], add["value"].dump()));
     Checked(messaging_.state_pool(c["pool"]).Update(edits, 0, kTimeout));
     return {};
   }
@@ -319,21 +321,21 @@ class Caller {
   bool lock_has_own_lease_ = false;
 };
 
-void Play(DriverClients& session, const JsonValue& scripts) {
+void Play(DriverClients& session, const DriverJson& scripts) {
   std::vector<std::jthread> threads;
-  for (const JsonValue& script : scripts) {
+  for (const DriverJson& script : scripts) {
     threads.emplace_back([&] {
       Caller caller(session);
-      for (const JsonValue& c : script) session.output.Reply(c["id"], caller.Run(c));
+      for (const DriverJson& c : script) session.output.Reply(c["id"], caller.Run(c));
     });
   }
 }
 
 void Serve() {
   std::unique_ptr<DriverClients> session;
-  JsonValue scripts;
+  DriverJson scripts;
   for (std::string line; std::getline(std::cin, line);) {
-    JsonValue c = JsonValue::parse(line);
+    DriverJson c = DriverJson::parse(line);
     if (c["op"] == "connect") {
       session = std::make_unique<DriverClients>(c["endpoints"].get<std::vector<std::string>>());
     } else if (c["op"] == "load") {
@@ -344,7 +346,7 @@ void Serve() {
     } else {
       session->output.Flush();
     }
-    std::cout << JsonValue{{"id", c["id"]}, {"ok", nullptr}} << "\n" << std::flush;
+    std::cout << DriverJson{{"id", c["id"]}, {"ok", nullptr}} << "\n" << std::flush;
   }
 }
 

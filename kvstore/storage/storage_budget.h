@@ -10,7 +10,7 @@ namespace troupe {
 struct StorageBudget {
   // The size to which the state store's block cache may grow (rocksdb_cache_budget.h).
   size_t block_cache_bytes = 512 << 20;
-  // For the state store's recently read records (row_cache.h).
+  // For the state store's recently read records (record_cache.h).
   size_t row_cache_bytes = 32 << 20;
   // What is not flushed is replayed from the Raft logs at the next start, and their entries are kept until then. This
   // bounds both.

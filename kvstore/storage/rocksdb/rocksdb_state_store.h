@@ -16,9 +16,9 @@
 // deduplication row. Tables are small on a small disk, so that a compaction fits into the reserve. Statistics dumps are
 // off, because they would wake an idle disk, and a write stall is reported instead of blocking a thread.
 //
-// It caches the records that replicas read (row_cache.h), and the keys of tagged prefixes that are mostly tombstones,
-// such as a busy lock's queue. Scans report tombstones for compaction, because RocksDB's own trigger does not see the
-// memtable.
+// It caches the records that replicas read (record_cache.h), and the keys of tagged prefixes that are mostly
+// tombstones, such as a busy lock's queue. Scans report tombstones for compaction, because RocksDB's own trigger does
+// not see the memtable.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STATE_STORE_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STATE_STORE_H_
 

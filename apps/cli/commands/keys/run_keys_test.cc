@@ -155,8 +155,9 @@ TEST_F(KeyCommandsTest, AWholeListingIsASnapshotUnlessTheFlagSaysOtherwise) {
 
 TEST_F(KeyCommandsTest, ASnapshotThatIsLostBeforeItsFirstKeyIsTakenAgain) {
   api_.scan_end = absl::AbortedError("the snapshot was lost");
-  EXPECT_EQ(Do("count"), "|error: the snapshot was lost\n|5");
+  EXPECT_EQ(Do("scan"), "|error: the snapshot was lost\n|5");
   EXPECT_EQ(api_.snapshots, 3);
+  EXPECT_EQ(Do("count"), "|error: the snapshot was lost\n|5") << "the client has repeated a count already";
 }
 
 TEST_F(KeyCommandsTest, AnExportOfASnapshotCannotResume) {

@@ -18,8 +18,7 @@ struct ScriptedScan {
 
 class ListingTest : public SingleNodeTest {
  protected:
-  absl::Status Scan(const KvApi::ScanQuery& query, const std::vector<ScriptedScan>& scans) {
-    keys_.clear();
+  void Script(const std::vector<ScriptedScan>& scans) {
     node_.scan.Set([scans, first = node_.scan.Requests().size()](size_t number, const auto&, auto& writer) {
       const ScriptedScan& scan = scans.at(number - first);
       for (const std::string& text : scan.messages) {
@@ -29,6 +28,10 @@ class ListingTest : public SingleNodeTest {
       }
       return grpc::Status(scan.end, "scripted");
     });
+  }
+  absl::Status Scan(const KvApi::ScanQuery& query, const std::vector<ScriptedScan>& scans) {
+    keys_.clear();
+    Script(scans);
     const auto collect = [this](const KvApi::KeyValue& entry) {
       keys_ += entry.key;
       return true;
@@ -83,6 +86,15 @@ TEST_F(ListingTest, ASnapshotIsRetriedBeforeItsFirstKey) {
                    {{{"snapshot: true"}, grpc::CANCELLED}, {{"snapshot: true entries { key: 'a' }"}, grpc::OK}})
                   .ok());
   EXPECT_EQ(keys_, "a");
+}
+
+TEST_F(ListingTest, AnInterruptedCountStartsAgainUpToThreeTimes) {
+  const ScriptedScan lost = {{"count: 5"}, grpc::ABORTED};
+  Script({lost, lost, {{"count: 5", "count: 2", "entries { key: 'from an older node' }"}}});
+  EXPECT_EQ(client_.Count({.snapshot = true}, nullptr, kPatient).value(), 8U);
+  EXPECT_TRUE(node_.scan.Requests().back().count_only());
+  Script({lost, lost, lost});
+  EXPECT_TRUE(absl::IsAborted(client_.Count({}, nullptr, kPatient).status()));
 }
 
 }  // namespace

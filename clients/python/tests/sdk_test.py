@@ -819,7 +819,7 @@ class MessagingTest(ScriptedNode):
         await self.client.publish_all("t", messages)
         self.assertEqual([len(each.messages) for each in requests], [4096, 905, 1])
         self.assertEqual([message.data for each in requests for message in each.messages], messages)
-        with self.assertRaises(troupe.UnknownOutcomeError):
+        with self.assertRaisesRegex(troupe.UnknownOutcomeError, "the first 4096 messages were published"):
             await self.client.publish_all("t", [b""] * 4096 + [b"bad"])
         with self.assertRaisesRegex(troupe.InvalidArgumentError, "use publish"):
             await self.client.publish_all("t", "text")

@@ -264,6 +264,8 @@ async def lock(
     connection: Connection, name: bytes, value: bytes, lease: AsyncLease | float, wait: float, timeout: Duration | None
 ) -> "AsyncLock":
     """`lease` is the caller's lease, or the TTL of a new one."""
+    if wait is None or math.isnan(wait):
+        raise InvalidArgumentError(f"wait must be a number of seconds, not {wait}; leave it out to wait without limit")
     give_up = _clock.now() + max(wait, 0)
     budget = connection.budget(timeout)
     joined = None

@@ -104,7 +104,8 @@ class Publisher:
 
     async def publish(self, topic: str, payloads: list[bytes], to: str, id: str, timeout: Duration | None) -> None:
         deadline = _clock.now() + self._connection.budget(timeout)
-        for number, part in enumerate(_parts_of(payloads, len(topic) + len(to))):
+        published = 0
+        for part in _parts_of(payloads, len(topic) + len(to)):
             # A batch mixes the messages of several traces.
             request, parent = pb.PublishRequest(), traceparent()
             for data in part:
@@ -112,8 +113,12 @@ class Publisher:
             try:
                 await self._enqueue(request, deadline)
             except TroupeError as error:
-                # The earlier parts have been published, which most errors deny.
-                raise (with_unknown_outcome(error) if number else error) from None
+                if not published:
+                    raise
+                # Most errors would deny that anything was done.
+                error.args = (f"the first {published} messages were published, but then: {error}",)
+                raise with_unknown_outcome(error) from None
+            published += len(part)
 
     async def _enqueue(self, request: pb.PublishRequest, deadline: float) -> None:
         if not self._owner.here:

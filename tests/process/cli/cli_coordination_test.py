@@ -267,7 +267,7 @@ class DelPrefixTest(CliJobsTest):
         self.assertEqual(self.cli("del", "--all"), "OK  2 keys removed\n")
 
     def test_a_delete_that_is_killed_halfway_can_be_run_again(self):
-        total = 5000
+        total = 12_000  # three steps of four shards
         self.cli("import", "-", stdin="".join(f'{{"key":"k/{i}","value":""}}\n' for i in range(total)))
         self.cli("set", "other", "1")
         # A full pipe holds the command at its first progress note.

@@ -43,6 +43,7 @@ TEST_F(ConcurrentWritesTest, EachStateGetsItsRowsAndLosesItsDeletedRanges) {
   stores_ = OpenStores({.env = env_.get(), .budget = budget}).value();
   EXPECT_FALSE(BusyTime::OfProcess().contains({BusyTime::kStateWriter, "0"}));
   std::vector<std::future<void>> writers;
+  writers.reserve(kWriters);
   for (int writer = 0; writer < kWriters; ++writer) {
     writers.push_back(std::async(std::launch::async, [&, state = kState + writer] {
       for (int i = 1; i <= kChanges; ++i) {

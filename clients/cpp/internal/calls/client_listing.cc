@@ -124,7 +124,7 @@ absl::StatusOr<uint64_t> Client::Count(const ScanQuery& query, const std::functi
   };
   // A count cannot resume, so it starts again if a shard's view or the node is lost.
   for (int attempt = 1;; ++attempt) {
-    const absl::Status status = unary_->Run(read, {timeout}, unary_->CancelToken());
+    absl::Status status = unary_->Run(read, {timeout}, unary_->CancelToken());
     if (status.ok()) return count;
     const bool interrupted = absl::IsAborted(status) || (count > 0 && IsRetryable(status));
     if (!interrupted || attempt == kMaxAttempts) return status;

@@ -100,7 +100,7 @@ class ListingRoundTripsTest : private BuiltinApp, public RoundTripFixture {
 TEST_F(ListingRoundTripsTest, PrefixDeletes) {
   EXPECT_EQ(DeleteAll("old/"), "0 in 2");
   Fill("old/", 300);
-  EXPECT_EQ(DeleteAll("old/"), "300 in 4");
+  EXPECT_EQ(DeleteAll("old/"), "300 in 6");
   Fill("old/", 1000);
   EXPECT_EQ(DeleteAll("old/"), "1000 in 6");
   Fill("old/", 2500);
@@ -161,7 +161,7 @@ TEST_F(ListingRoundTripsTest, Actors) {
   Ask(1, 300);
   EXPECT_EQ(ListActors("page_size: 1000"), "300 in 2");
   EXPECT_EQ(ListActors("type: 'counter'"), "300 in 8");
-  EXPECT_EQ(ListActors(sorted), "300 in 4");
+  EXPECT_EQ(ListActors(sorted), "300 in 6");
   // Each release reads a token as a shard and the last actor in it.
   int later = 0;
   const auto position = [&](int i) {

@@ -63,12 +63,11 @@ test("a view's trace is the default of its calls, but not of lease renewals", as
 test("each message of a batch keeps its own trace, and its place", async (t) => {
   const { client, socket } = connectTo(t, [node]);
   await Promise.all([
-    client.pubsub.publish("first", ""),
     client.withTrace(trace(1)).pubsub.publish("a", ""),
     client.pubsub.publish("b", ""),
     client.pubsub.publish("c", "", { traceparent: trace(2) }),
   ]);
-  const batch = socket().frames[2];
+  const batch = socket().frames[1];
   assert.equal(batch?.traceparent, undefined);
   assert.deepEqual(batch?.message, {
     messages: [{ topic: "a", traceparent: trace(1) }, { topic: "b" }, { topic: "c", traceparent: trace(2) }],

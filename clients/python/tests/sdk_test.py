@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 import datetime
 import itertools
 import json
@@ -22,7 +23,7 @@ from unittest import mock
 
 import grpc
 import troupe
-from troupe import _loop, _sockets
+from troupe import _handlers, _loop, _sockets
 from troupe._channel import Channel, StatusError
 from troupe._connection import Attempts, Connection, Rpc
 from troupe._hosts import static_target
@@ -1000,6 +1001,60 @@ class MessagingTest(ScriptedNode):
 
         self.methods["Subscribe"] = grpc.stream_stream_rpc_method_handler(serve, pubsub_pb2.SubscribeRequest.FromString)
         return acks
+
+    async def handle_in_turn(self, handler, messages) -> None:
+        """The messages arrive in one response."""
+        self.serve_until_unsubscribed(messages, [])
+        subscription = await self.client.subscribe("t", handler)
+        await subscription.drain()
+
+    async def test_a_plain_handler_gets_a_burst_with_one_change_of_threads(self) -> None:
+        handled, ids = [], [str(each) for each in range(100)]
+        with mock.patch.object(_handlers._Threads, "run", autospec=True, side_effect=_handlers._Threads.run) as run:
+            await self.handle_in_turn(lambda message: handled.append(message.id), [{"id": each} for each in ids])
+        self.assertEqual((handled, run.call_count), (ids, 1))
+
+    async def test_a_failure_in_a_burst_concerns_only_its_message(self) -> None:
+        def handle(message):
+            handled.append(message.id)
+            if message.id == "b":
+                sys.exit(1)
+
+        async def handle_async(message):
+            handle(message)
+
+        for handler in (handle, handle_async, lambda message: handle_async(message)):
+            handled = []
+            with self.assertLogs("troupe", "ERROR") as logs:
+                await self.handle_in_turn(handler, [{"id": each} for each in "abbc"])
+            self.assertEqual((handled, len(logs.output)), (list("abbc"), 2))
+
+    async def test_each_message_of_a_burst_has_its_own_context(self) -> None:
+        def handle(message):
+            seen.append((troupe.traceparent(), variable.get()))
+            variable.set("used")
+
+        seen, variable = [], contextvars.ContextVar("variable", default="new")
+        parents = ["", "", f"00-{'a' * 32}-{'b' * 16}-01", ""]
+        await self.handle_in_turn(handle, [{"traceparent": each} for each in parents])
+        self.assertEqual(seen, [(each, "new") for each in parents])
+
+    async def test_a_plain_handler_gets_no_more_of_a_burst_after_the_end(self) -> None:
+        def handle(_):
+            threads.append(threading.current_thread())
+            proceed.wait(30)
+
+        threads, proceed = [], threading.Event()
+        for end in (lambda each: each.stop(0), lambda each: each.drain(0), lambda _: self.client.close()):
+            threads.clear()
+            proceed.clear()
+            self.serve_until_unsubscribed([{}] * 3, [])
+            subscription = await self.client.subscribe("t", handle)
+            await until(lambda: threads)
+            await end(subscription)
+            proceed.set()
+            await asyncio.to_thread(threads[0].join)
+            self.assertEqual(len(threads), 1)
 
     async def test_draining_handles_no_message_that_it_cannot_acknowledge(self):
         async def handle(message):

@@ -17,8 +17,8 @@ class Dispatcher:
 
     def __init__(self, connection: Connection, concurrency: int = 1, ordered: bool = False) -> None:
         self._connection = connection
-        self._concurrency = concurrency
-        self.ordered = ordered
+        self.is_serial = concurrency == 1
+        self._ordered = ordered
         self._capacity = concurrency + (_MAX_WAITING if ordered else 0)
         self._slots = asyncio.Semaphore(concurrency)
         # The deliveries that wait or run, and each topic's latest.
@@ -30,7 +30,7 @@ class Dispatcher:
 
     async def submit(self, delivery: Delivery, topic: str | None = None, size: int = 0) -> None:
         """Waits while the buffer is full. A gap has no topic, and is ordered with respect to all."""
-        if self._concurrency == 1 or (self.ordered and topic is None):
+        if self.is_serial or (self._ordered and topic is None):
             await self._run_alone(delivery)
         else:
             await self._until(lambda: len(self._tasks) < self._capacity and self._waiting_bytes < _MAX_WAITING_BYTES)
@@ -54,7 +54,7 @@ class Dispatcher:
 
     def _start(self, delivery: Delivery, topic: str, size: int) -> None:
         async def run(previous: asyncio.Task[None] | None) -> None:
-            if previous and self.ordered:
+            if previous and self._ordered:
                 await asyncio.wait([previous])
             async with self._slots:
                 self._waiting_bytes -= size

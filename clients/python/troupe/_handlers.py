@@ -9,7 +9,7 @@ import queue
 import socket
 import sys
 import threading
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
 from ._encoding import BadValueError
@@ -76,7 +76,7 @@ class Handlers:
 
 
 class Job(Occupant):
-    """Work that calls handlers one after another: an invocation, a task, or a message of a subscription."""
+    """Work that calls handlers one after another: an invocation, a task, or messages of a subscription."""
 
     def __init__(self, handlers: Handlers, *, urgent: bool = False) -> None:
         """An urgent job is exempt from the limits."""
@@ -123,6 +123,24 @@ class Job(Occupant):
                 raise
             failure = error
         raise as_exception(failure)
+
+    async def call_each(self, handler: Callable[[Any], Any], items: Iterator[Any]) -> None:
+        """Like `call` for one item after another, with a single change of threads.
+
+        It leaves the rest of `items` unread after a failure, or once a plain function has returned an awaitable.
+        """
+
+        async def await_each() -> None:
+            for item in items:
+                await handler(item)
+
+        def run_each() -> Awaitable[Any] | None:
+            for item in items:
+                if inspect.isawaitable(result := contextvars.copy_context().run(handler, item)):
+                    return result
+            return None
+
+        await self.call(await_each if inspect.iscoroutinefunction(handler) else run_each)
 
     async def _call_in_thread(self, function: Callable[[], Any]) -> tuple[Any, BaseException | None]:
         outcome: asyncio.Future[tuple[Any, BaseException | None]] = asyncio.get_running_loop().create_future()

@@ -2,12 +2,13 @@
 
 import asyncio
 import collections
-import copy
 import dataclasses
 import functools
+import itertools
 import math
+import operator
 import uuid
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Any
 
 from . import _clock
@@ -220,15 +221,13 @@ class _Acks:
         self._loop = asyncio.get_running_loop()
         self._owed: set[int] = set()
 
-    def expect(self, wire: pb.TopicMessage) -> Message:
-        token = wire.ack_token
+    def expect(self, token: int) -> None:
         if token and len(self._owed) < _MAX_OWED_ACKS:
             self._owed.add(token)
 
-        def answer(error: str) -> None:
-            self._loop.call_soon_threadsafe(self._send, pb.SubscribeRequest.Ack(token=token, error=error))
-
-        return Message(wire.topic, wire.data, wire.id, wire.traceparent, answer if token else None, wire.tracestate)
+    def answer(self, token: int, error: str) -> None:
+        """Any thread may call it."""
+        self._loop.call_soon_threadsafe(self._send, pb.SubscribeRequest.Ack(token=token, error=error))
 
     def leave(self, patience: float) -> None:
         """Unsubscribes once nothing is owed, or after `patience` seconds."""
@@ -242,6 +241,16 @@ class _Acks:
             self._stream.finish()
 
 
+def _runs_of(messages: Iterable[pb.TopicMessage], acks: _Acks) -> Iterator[tuple[int, list[Message]]]:
+    """Groups the messages that can be delivered together, and gives their acknowledgement's token or 0.
+
+    A run is either one message to acknowledge, or consecutive other messages with the same trace context.
+    """
+    for (token, parent), wires in itertools.groupby(messages, operator.attrgetter("ack_token", "traceparent")):
+        answer = functools.partial(acks.answer, token) if token else None
+        yield token, [Message(each.topic, each.data, each.id, parent, answer, each.tracestate) for each in wires]
+
+
 class AsyncSubscription(AsyncService):
     """A subscription. `stop` lets the running handlers finish, and drops the messages that wait for one."""
 
@@ -251,18 +260,20 @@ class AsyncSubscription(AsyncService):
         self,
         connection: Connection,
         opening: pb.SubscribeRequest.Open,
-        deliver: Callable[[Message | Gap], Awaitable[None]],
+        deliver: Callable[[Iterator[Message]], Awaitable[None]],
+        deliver_gap: Callable[[Gap], Awaitable[None]],
         dispatcher: Dispatcher,
         timeout: Duration | None,
     ) -> None:
+        """`deliver` gets a run of messages, which any thread may read. It ends early if the subscription stops."""
         request = pb.SubscribeRequest(open=opening)
         super().__init__(connection, _SUBSCRIBE, request, self._consume, timeout, self._finish_deliveries)
-        self._deliver = deliver
+        self._deliver, self._deliver_gap = deliver, deliver_gap
         self._dropping = False
         # A gap follows each stream, unless it is drained to its end.
         self._owes_gap = False
         self._dispatcher = dispatcher
-        self._task.add_done_callback(lambda _: dispatcher.cancel())
+        self._task.add_done_callback(lambda _: self._abandon_deliveries())
 
     async def stop(self, grace: Duration = 30.0) -> None:
         grace = to_seconds(grace, "grace")
@@ -282,6 +293,11 @@ class AsyncSubscription(AsyncService):
         seconds = to_seconds(grace, "grace")
         await self._end(hand_over, seconds)
 
+    def _abandon_deliveries(self) -> None:
+        # A handler's thread cannot be cancelled, and would go on with the rest of its run.
+        self._dropping = True
+        self._dispatcher.cancel()
+
     async def _wind_down(self, stream: Stream[Any]) -> None:
         await self._dispatcher.finished()
         stream.finish()
@@ -296,14 +312,23 @@ class AsyncSubscription(AsyncService):
     async def _report_gap(self, dropped: int) -> None:
         async def deliver() -> None:
             if not self._dropping:
-                await self._deliver(Gap(dropped))
+                await self._deliver_gap(Gap(dropped))
 
         await self._dispatcher.submit(deliver)
 
     async def _consume(self, stream: Stream[pb.SubscribeResponse]) -> None:
-        async def deliver(wire: pb.TopicMessage) -> None:
-            if not self._dropping and not (wire.ack_token and acks.leaving):
-                await self._deliver(acks.expect(wire))
+        async def deliver(token: int, run: list[Message]) -> None:
+            if not self._dropping and not (token and acks.leaving):
+                acks.expect(token)
+                await self._deliver(itertools.takewhile(lambda _: not self._dropping, run))
+
+        async def submit(token: int, run: list[Message]) -> None:
+            if self._dispatcher.is_serial:
+                await self._dispatcher.submit(functools.partial(deliver, token, run))
+                return
+            for each in run:
+                if not self._dropping:
+                    await self._dispatcher.submit(functools.partial(deliver, token, [each]), each.topic, len(each.data))
 
         acks = self._acks = _Acks(stream)
         if self._owes_gap:
@@ -313,10 +338,8 @@ class AsyncSubscription(AsyncService):
             async for response in stream:
                 if response.HasField("gap"):
                     await self._report_gap(response.gap.dropped)
-                # A message that waits would keep its whole response in memory.
-                for wire in map(copy.deepcopy, response.messages) if self._dispatcher.ordered else response.messages:
-                    if not self._dropping:
-                        await self._dispatcher.submit(functools.partial(deliver, wire), wire.topic, len(wire.data))
+                for token, run in _runs_of(response.messages, acks):
+                    await submit(token, run)
             self._owes_gap = not acks.leaving
         finally:
             # The messages that still wait can no longer be acknowledged.
@@ -351,8 +374,12 @@ class AsyncListener(AsyncFeed[Message | Gap]):
 
 
 async def listen(connection: Connection, opening: pb.SubscribeRequest.Open, timeout: Duration | None) -> AsyncListener:
+    async def deliver(run: Iterator[Message]) -> None:
+        for message in run:
+            await feed._put(message)
+
     feed = AsyncListener()
-    subscription = AsyncSubscription(connection, opening, feed._put, Dispatcher(connection), timeout)
+    subscription = AsyncSubscription(connection, opening, deliver, feed._put, Dispatcher(connection), timeout)
     return feed._fed_by(await subscription._started(runs_handlers=False))
 
 
@@ -367,23 +394,26 @@ async def subscribe(
 ) -> AsyncSubscription:
     handlers = Handlers(to_count(concurrency, "concurrency", _MAX_CONCURRENCY), threads=concurrency)
 
-    async def deliver(item: Message | Gap) -> None:
-        try:
-            if isinstance(item, Message):
-                with trace(item.traceparent):
-                    await Job(handlers).call(handler, item)
-                item.ack()
-            elif on_gap:
-                await Job(handlers).call(on_gap, item)
-            else:
-                log.warning("the subscription to %r has lost messages: %r", opening.pattern, item)
-        except Exception as error:
-            cause = describe(error)[1]
-            if isinstance(item, Message):
-                item.reject(cause)
+    async def deliver(run: Iterator[Message]) -> None:
+        # This repeats only if `call_each` has left a part of the run, as after a failure.
+        for first in run:
+            try:
+                with trace(first.traceparent):
+                    await Job(handlers).call_each(handler, itertools.chain([first], run))
+                first.ack()
+            except Exception as error:
+                first.reject(describe(error)[1])
 
-    subscription = AsyncSubscription(
-        connection, opening, deliver, Dispatcher(connection, concurrency, ordered), timeout
-    )
+    async def deliver_gap(gap: Gap) -> None:
+        try:
+            if on_gap:
+                await Job(handlers).call(on_gap, gap)
+            else:
+                log.warning("the subscription to %r has lost messages: %r", opening.pattern, gap)
+        except Exception as error:
+            describe(error)
+
+    dispatcher = Dispatcher(connection, concurrency, ordered)
+    subscription = AsyncSubscription(connection, opening, deliver, deliver_gap, dispatcher, timeout)
     subscription._task.add_done_callback(lambda _: handlers.close())
     return await subscription._started()

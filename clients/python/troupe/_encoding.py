@@ -17,6 +17,10 @@ _MAX_SHOWN_STEPS = 12
 _ANY_INTEGER = range(1 - 10**4300, 10**4300)
 INTEGERS_OF_64_BITS = range(-(1 << 63), 1 << 64)
 
+_BYTES_TYPES = (bytes, bytearray, memoryview)
+_EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
+_MILLISECOND = datetime.timedelta(milliseconds=1)
+
 _ENCODER = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False, check_circular=False)
 
 
@@ -25,7 +29,7 @@ class BadValueError(InvalidArgumentError, TypeError, ValueError):
 
 
 def to_bytes(data: Data, field: str) -> bytes:
-    if isinstance(data, bytes | bytearray | memoryview):
+    if isinstance(data, _BYTES_TYPES):
         return bytes(data)
     if not isinstance(data, str):
         raise BadValueError(f"{field} must be bytes or str, not {type(data).__name__}; encode it first")
@@ -147,7 +151,7 @@ def to_seconds(duration: Duration | None, field: str) -> float | None:
 
 
 def to_time(millis: int) -> datetime.datetime:
-    return datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC) + datetime.timedelta(milliseconds=millis)
+    return _EPOCH + millis * _MILLISECOND
 
 
 def to_millis(duration: Duration | None, field: str = "a duration", most: float = 1e15) -> int:

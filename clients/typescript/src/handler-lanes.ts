@@ -20,13 +20,9 @@ export class HandlerLanes {
   constructor(private readonly concurrency: number) {}
 
   /** Resolves when there is room for another delivery. */
-  async add(key: unknown, delivery: Delivery): Promise<void> {
-    this.waiting++;
-    this.waitingBytes += delivery.bytes;
-    const lane = this.lanes.get(key);
-    if (lane) lane.push(delivery);
-    else void this.run(key, [delivery]);
-    while (this.full) await this.progress();
+  add(key: unknown, delivery: Delivery): Promise<void> {
+    // With one lane, the caller waits for each handler anyway, and the lane would cost more than a short handler.
+    return this.concurrency === 1 ? delivery.handle() : this.enqueue(key, delivery);
   }
 
   async finished(): Promise<void> {
@@ -35,6 +31,15 @@ export class HandlerLanes {
 
   private get full(): boolean {
     return this.lanes.size >= this.concurrency || this.waiting >= MAX_WAITING || this.waitingBytes >= MAX_WAITING_BYTES;
+  }
+
+  private async enqueue(key: unknown, delivery: Delivery): Promise<void> {
+    this.waiting++;
+    this.waitingBytes += delivery.bytes;
+    const lane = this.lanes.get(key);
+    if (lane) lane.push(delivery);
+    else void this.run(key, [delivery]);
+    while (this.full) await this.progress();
   }
 
   private async run(key: unknown, lane: Delivery[]): Promise<void> {

@@ -120,7 +120,7 @@ export class Kv {
     const range = encodeRange(options);
     const request = { prefix: bytes("prefix", prefix), range, keysOnly: options.keysOnly, pageSize: PAGE_SIZE };
     for await (const page of pages((pageToken) => this.caller.call(rpc.list, { ...request, pageToken }, options))) {
-      yield* page.entries.map((entry) => entryOf(entry.key, entry));
+      for (const entry of page.entries) yield entryOf(entry.key, entry);
     }
   }
 

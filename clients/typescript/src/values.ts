@@ -37,6 +37,8 @@ export function bytes(name: string, value: Bytes): Uint8Array {
     checkText(name, value);
     return encoder.encode(value);
   }
+  // The usual case skips the slower checks below.
+  if (value instanceof Uint8Array) return new Uint8Array(value);
   // JavaScript callers can pass anything, and Uint8Array's constructor makes something of anything.
   const given: unknown = value;
   const kind = kindOf(given);

@@ -52,6 +52,12 @@ Future<void> main() {
     }
   });
 
+  test('a 64-bit field is exact on both sides of 53 bits', () async {
+    for (final digits in ['0', '999999999999999', '9007199254740993', '18446744073709551615']) {
+      expect('${Fields({'version': digits}).uint64('version')}', digits);
+    }
+  });
+
   test('an increment is never rounded', () async {
     const sum = '9007199254740993';
     final _FakeSocket(:client, :sent) = _FakeSocket({

@@ -1,7 +1,10 @@
 import 'dart:convert';
 import 'dart:math';
+import 'dart:typed_data';
 
+import 'package:troupe/src/frame.dart';
 import 'package:troupe/src/values.dart';
+import 'package:troupe/src/wire.dart';
 import 'package:troupe/troupe.dart';
 
 import 'fake_node.dart';
@@ -39,6 +42,22 @@ void valueTests() {
       final tags = [value, 1, _bad[random.nextInt(_bad.length)]];
       expect(await _refusedField(() => encodeValue('v', {'tags': tags})), 'v.tags[2]');
     }
+  });
+
+  test('a frame is the JSON of its values, and one that a node would not accept is refused', () async {
+    Json frameWith(Object data) => {
+      'id': 1,
+      'message': {
+        'items': [data, '"\\ud800\n€😀', true, null, <Object>[], Json()],
+      },
+    };
+    expect(utf8.decode(encodeFrame(frameWith(encodeBytes([255, 254])))), jsonEncode(frameWith('//4=')));
+
+    Future<Code> refusal(Object data) async =>
+        (await expectThrows<RequestException>(() => encodeFrame(frameWith(data)))).code;
+    expect(await refusal('\ud83d'), Code.invalidArgument);
+    expect(await refusal(encodeBytes(Uint8List(5 << 20))), Code.outOfRange);
+    expect(await refusal(List.filled(250000, 0)), Code.outOfRange);
   });
 
   test('cycles, and what a pool or UTF-8 would change, are refused', () async {

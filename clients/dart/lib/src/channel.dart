@@ -18,8 +18,8 @@ abstract interface class Channel {
     required void Function(String cause) onBreak,
   });
 
-  /// Sends a text frame, which is given in both forms.
-  void send(String text, Uint8List utf8);
+  /// Sends a text frame, which is given as UTF-8.
+  void send(Uint8List frame);
 
   /// Starts the closing handshake.
   void close();

@@ -7,6 +7,7 @@ import 'cluster_binding.dart';
 import 'credentials.dart';
 import 'errors.dart';
 import 'failure.dart';
+import 'frame.dart';
 import 'scope.dart';
 import 'wire.dart';
 
@@ -20,11 +21,6 @@ const _maxSilentTicks = 5;
 const _maxSilentTicksInCall = 2;
 // A page sees nothing of a frame until it is complete, so the node announces a large one.
 const _slowestBytesPerMs = 16;
-
-// A node closes the connection, with all its calls, on a frame that is too large or not valid Unicode.
-const _maxFrameBytes = 6 << 20;
-const _maxFrameValues = 250000;
-final _loneSurrogate = RegExp(r'(?<!\\)(?:\\\\)*\\ud[89a-f]');
 
 /// Gets the frames of one call.
 abstract interface class Receiver {
@@ -134,21 +130,7 @@ final class Connection {
     await _disconnected.future.timeout(const Duration(seconds: 1), onTimeout: () => _break('the node is silent'));
   }
 
-  void _send(Json frame) {
-    final text = jsonEncode(frame);
-    if (text.contains(r'\ud') && text.contains(_loneSurrogate)) {
-      invalid('a name has half a surrogate pair; use valid Unicode');
-    }
-    final bytes = utf8.encode(text);
-    if (bytes.length > _maxFrameBytes || (bytes.length > _maxFrameValues && _countValues(frame) > _maxFrameValues)) {
-      throw const RequestException(
-        Code.outOfRange,
-        'an encoded request may have $_maxFrameBytes bytes and $_maxFrameValues values; split it',
-        Reason.tooLarge,
-      );
-    }
-    _channel.send(text, bytes);
-  }
+  void _send(Json frame) => _channel.send(encodeFrame(frame));
 
   void _tick() {
     _sinceTick.reset();
@@ -203,7 +185,7 @@ final class Connection {
     } else if (frame.message('hello') != null && !_greeted.isCompleted) {
       _greeted.complete();
     } else if (!_channel.showsProgress) {
-      _announced = Duration(milliseconds: min(frame.number('next_bytes'), _maxFrameBytes) ~/ _slowestBytesPerMs);
+      _announced = Duration(milliseconds: min(frame.number('next_bytes'), maxFrameBytes) ~/ _slowestBytesPerMs);
     }
   }
 
@@ -232,12 +214,6 @@ final class Connection {
     }
   }
 }
-
-int _countValues(Object? json) => switch (json) {
-  Json() => _countValues(json.values),
-  Iterable<Object?>() => json.fold(1, (sum, item) => sum + _countValues(item)),
-  _ => 1,
-};
 
 final class _UnaryCall implements Receiver {
   final result = Completer<Fields>();

@@ -141,7 +141,7 @@ final class Kv<K> {
     } while (token.isNotEmpty);
   }
 
-  String _encode(K key) => encodeBytes(_toBytes(key));
+  EncodedBytes _encode(K key) => encodeBytes(_toBytes(key));
 }
 
 String? _encodeTtl(Duration? ttl) {

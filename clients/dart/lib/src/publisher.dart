@@ -5,6 +5,7 @@ import 'caller.dart';
 import 'errors.dart';
 import 'failover.dart';
 import 'scope.dart';
+import 'wire.dart';
 
 const _method = '/troupe.messaging.v1.PubSubService/Publish';
 const _maxBatchMessages = 4096;
@@ -23,7 +24,7 @@ final class Publisher {
   var _queuedBytes = 0;
   var _flushing = false;
 
-  Future<void> publish(Map<String, String> message, Duration timeout) {
+  Future<void> publish(Json message, Duration timeout) {
     if (_queue.length >= _maxQueuedMessages || _queuedBytes >= _maxQueuedBytes) {
       throw const UnavailableException(Code.resourceExhausted, 'too many messages wait; await earlier ones first');
     }
@@ -59,7 +60,7 @@ final class Publisher {
     } on Object catch (error) {
       failure = error;
     }
-    if (failure case RequestException(code: Code.invalidArgument || Code.outOfRange) when batch.length > 1) {
+    if (batch.length > 1 && isInvalidRequest(failure)) {
       // One invalid message fails the whole request. Halving finds it without failing the others.
       await _send(batch.sublist(0, batch.length ~/ 2));
       await _send(batch.sublist(batch.length ~/ 2));
@@ -85,14 +86,14 @@ final class Publisher {
 }
 
 final class _Pending {
-  _Pending(this.message, this._timeout) : size = message.values.fold(0, (sum, field) => sum + field.length) {
+  _Pending(this.message, this._timeout) : size = sizeOf(message) {
     _timer = Timer(timerDelay(_timeout), () {
       final error = UnavailableException(Code.deadlineExceeded, 'no node took the message within $_timeout');
       finish(sent ? UnknownOutcomeException(error) : error);
     });
   }
 
-  final Map<String, String> message;
+  final Json message;
   final int size;
   final result = Completer<void>();
   final Duration _timeout;

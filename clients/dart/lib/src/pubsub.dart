@@ -208,7 +208,7 @@ final class PubSub {
     );
   }
 
-  Map<String, String> _encode(String topic, List<int> data, String? to, CallOptions? options) => {
+  Json _encode(String topic, List<int> data, String? to, CallOptions? options) => {
     'topic': topic,
     'data': encodeBytes(data),
     'to': ?to,

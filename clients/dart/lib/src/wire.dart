@@ -16,12 +16,18 @@ extension type const Fields(Json json) {
   String? optionalString(String name) => string(name).isEmpty ? null : string(name);
   Uint8List bytes(String name) => base64.decode(string(name));
   int int64(String name) => int.parse('${json[name] ?? 0}');
-  BigInt uint64(String name) => BigInt.parse('${json[name] ?? 0}');
+  BigInt uint64(String name) => _parseUint64('${json[name] ?? 0}');
   Fields? message(String name) => json[name] as Fields?;
   List<T> list<T>(String name) => (json[name] as List<Object?>? ?? const []).cast<T>();
 }
 
+// `BigInt.parse` is far slower than `int.parse`, which is exact for 15 digits on every platform.
+BigInt _parseUint64(String digits) => digits.length <= 15 ? BigInt.from(int.parse(digits)) : BigInt.parse(digits);
+
 Never invalid(String message) => throw RequestException(Code.invalidArgument, message);
+
+bool isInvalidRequest(Object? error) =>
+    error is RequestException && (error.code == Code.invalidArgument || error.code == Code.outOfRange);
 
 final _loneSurrogate = RegExp(r'[\ud800-\udfff]', unicode: true);
 
@@ -34,12 +40,23 @@ String decodeText(Uint8List bytes) {
   return utf8.decode(marked ? [0xef, 0xbb, 0xbf, ...bytes] : bytes);
 }
 
-String encodeBytes(List<int> bytes) {
+/// The bytes of a request's field, as base64.
+final class EncodedBytes {
+  EncodedBytes._(this.text);
+
+  final String text;
+}
+
+EncodedBytes encodeBytes(List<int> bytes) {
   if (bytes is! Uint8List && bytes.any((byte) => byte < 0 || byte > 255)) {
     invalid('bytes must be from 0 to 255; encode text with utf8.encode');
   }
-  return base64.encode(bytes);
+  return EncodedBytes._(base64.encode(bytes));
 }
+
+/// About the encoded size of a message that has only strings and bytes.
+int sizeOf(Json message) =>
+    message.values.fold(0, (sum, field) => sum + (field is EncodedBytes ? field.text : field! as String).length);
 
 /// Compiled to JavaScript, an [int] is a floating-point number, and is exact only below 2^53.
 const intIsDouble = identical(0, 0.0);

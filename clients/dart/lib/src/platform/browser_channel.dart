@@ -1,4 +1,5 @@
 import 'dart:async';
+import 'dart:convert';
 import 'dart:js_interop';
 import 'dart:typed_data';
 
@@ -53,7 +54,7 @@ final class BrowserChannel implements Channel {
   }
 
   @override
-  void send(String text, Uint8List utf8) => _socket!.send(text);
+  void send(Uint8List frame) => _socket!.send(utf8.decode(frame));
 
   @override
   void close() => _socket?.close(_normalClosure);

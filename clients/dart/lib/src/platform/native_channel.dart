@@ -57,7 +57,7 @@ final class NativeChannel implements Channel {
   }
 
   @override
-  void send(String text, Uint8List utf8) => _webSocket.addUtf8Text(utf8);
+  void send(Uint8List frame) => _webSocket.addUtf8Text(frame);
 
   @override
   void close() => _webSocket.close(WebSocketStatus.normalClosure).ignore();

@@ -396,6 +396,52 @@ void callTests() {
     expect(await results, ['ok', 'ok', 'failed', 'ok']);
   });
 
+  test('appends that start together share a request, and an invalid one fails alone', () async {
+    final (client, a, _) = await startCluster();
+    Future<String> append(String subjects) => client
+        .topic('t')
+        .append([for (final each in subjects.split(' ')) NewMessage([], subject: each)])
+        .then((sequence) => '$sequence', onError: (_) => 'failed');
+    Future<String> answer() async {
+      final call = await a.nextCall();
+      final subjects = call.request.list<Fields>('messages').map((each) => each.string('subject')).join(' ');
+      subjects.contains('bad')
+          ? call.failCall(Code.invalidArgument, 'MALFORMED', 'NOT_DELIVERED')
+          : call.reply({'sequence': '7'});
+      return subjects;
+    }
+
+    var results = Future.wait(['a b', 'c', 'd'].map(append));
+    expect(await answer(), 'a b c d');
+    expect(await results, ['7', '9', '10']);
+
+    results = Future.wait(['a', 'bad'].map(append));
+    expect([await answer(), await answer(), await answer()], ['a bad', 'a', 'bad']);
+    expect(await results, ['7', 'failed']);
+  });
+
+  test('appends share no request beyond its limits, or across topics, timeouts and traces', () async {
+    final (client, a, _) = await startCluster();
+    Future<BigInt> append(String topic, {int count = 1, int bytes = 0, CallOptions? options}) =>
+        client.topic(topic).append(List.filled(count, NewMessage(List.filled(bytes, 0))), options: options);
+    final results = Future.wait([
+      append('many', count: 100),
+      append('many'),
+      append('large', bytes: 200000),
+      append('large', bytes: 200000),
+      append('t'),
+      append('t', options: CallOptions(timeout: deadline * 2)),
+      append('t', options: const CallOptions(traceparent: 'trace')),
+      append('t', count: 0),
+    ]);
+    final counts = <int>[];
+    while (counts.length < 8) {
+      counts.add(((await a.nextCall())..reply()).request.list<Fields>('messages').length);
+    }
+    await results;
+    expect(counts..sort(), [0, 1, 1, 1, 1, 1, 1, 100]);
+  });
+
   test('a publish that times out in the queue is never sent', () async {
     final (client, a, _) = await startCluster();
     final first = client.pubsub.publish('first', []);

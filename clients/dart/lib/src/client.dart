@@ -1,8 +1,10 @@
 import 'actor_ref.dart';
+import 'appender.dart';
 import 'caller.dart';
 import 'cluster_binding.dart';
 import 'credentials.dart';
 import 'durable_topic.dart';
+import 'isolate_local.dart';
 import 'kv.dart';
 import 'log.dart';
 import 'node.dart';
@@ -115,11 +117,13 @@ final class TroupeClient {
   }
 
   TroupeClient._(this._caller)
-    : kv = Kv(_caller, encodeTextKey, decodeTextKey),
+    : _appender = IsolateLocal(() => Appender(_caller)),
+      kv = Kv(_caller, encodeTextKey, decodeTextKey),
       binaryKv = Kv(_caller, (key) => key, (key) => key),
       pubsub = PubSub(_caller);
 
   final Caller _caller;
+  final IsolateLocal<Appender> _appender;
 
   /// The store, with keys as UTF-8 text.
   final Kv<String> kv;
@@ -132,7 +136,7 @@ final class TroupeClient {
   ActorRef actor(String name) => ActorRef(_caller, name);
 
   /// A handle for the durable topic of this name. It makes no call.
-  DurableTopic topic(String name) => DurableTopic(_caller, name);
+  DurableTopic topic(String name) => DurableTopic(_caller, _appender, name);
 
   /// A handle for the worker pool of this name. It makes no call.
   WorkerPool workerPool(String name) => WorkerPool(_caller, name);

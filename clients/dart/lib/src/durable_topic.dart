@@ -1,7 +1,9 @@
 import 'dart:typed_data';
 
+import 'appender.dart';
 import 'caller.dart';
 import 'errors.dart';
+import 'isolate_local.dart';
 import 'wire.dart';
 
 const _service = '/troupe.messaging.v1.DurableTopicService';
@@ -88,9 +90,10 @@ final class ConsumerBatch {
 
 /// A replicated log with consumer cursors.
 final class DurableTopic {
-  DurableTopic(this._caller, this.name);
+  DurableTopic(this._caller, this._appender, this.name);
 
   final Caller _caller;
+  final IsolateLocal<Appender> _appender;
   final String name;
 
   /// Returns false, and changes nothing, if the topic exists. It keeps 1,000,000 messages by default, and then
@@ -127,7 +130,7 @@ final class DurableTopic {
     final encoded = [
       for (final each in messages) {'subject': each.subject, 'data': encodeBytes(each.data)},
     ];
-    return (await _write('Append', {'messages': encoded}, options)).uint64('sequence');
+    return _appender.value.append(name, encoded, options);
   }
 
   /// Reads from the sequence number [from], or else the cursor of [consumer], or else the oldest message.

@@ -1069,6 +1069,24 @@ class MessagingTest(ScriptedNode):
         await subscription.drain()
         self.assertEqual((handled, acks), (["a", "c"], [1]))
 
+    async def test_a_silent_stream_is_replaced_once_its_link_is_not_congested(self) -> None:
+        async def serve(*_):
+            streams.append(None)
+            yield pubsub_pb2.SubscribeResponse(opened=True).SerializeToString()
+            await asyncio.Event().wait()
+
+        streams = []
+        self.methods["Subscribe"] = grpc.stream_stream_rpc_method_handler(serve)
+        is_congested = self.enterContext(mock.patch.object(Channel, "is_congested", return_value=True))
+        self.enterContext(mock.patch("troupe._streams._HEARTBEAT_INTERVAL", 0.01))
+        await self.client.listen("t")
+        await until(lambda: is_congested.await_count >= 3)
+        self.assertEqual(len(streams), 1)
+        with self.assertLogs("troupe") as logs:
+            is_congested.return_value = False
+            await until(lambda: len(streams) > 1)
+        self.assertIn("the node sends no heartbeats", logs.output[0])
+
     async def test_a_listener_whose_drain_breaks_ends_with_a_gap(self):
         async def serve(requests, context):
             yield pubsub_pb2.SubscribeResponse(opened=True, messages=[{}] * 20).SerializeToString()

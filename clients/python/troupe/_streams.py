@@ -107,16 +107,30 @@ class Stream(Generic[R]):
         return None if response is None else self._rpc.parse(response)
 
     async def _read_unless_silent(self, timeout: float | None) -> R | None:
-        reading, silent = asyncio.create_task(self.read(timeout)), 0
+        # Most reads end within the first interval, so a timer stands in for the task until then.
+        watcher: asyncio.TimerHandle | asyncio.Task[None]
+
+        def start_watching() -> None:
+            nonlocal watcher
+            watcher = asyncio.create_task(self._expire_when_silent(limit))
+
+        limit = asyncio.timeout(None)
+        watcher = asyncio.get_running_loop().call_later(_HEARTBEAT_INTERVAL, start_watching)
         try:
-            while not reading.done():
-                if silent >= _MAX_SILENT_INTERVALS and not await self._channel.is_congested() and not reading.done():
-                    raise UnavailableError("the node sends no heartbeats on the stream")
-                await asyncio.wait([reading], timeout=_HEARTBEAT_INTERVAL)
-                silent += 1
-            return reading.result()
+            async with limit:
+                return await self.read(timeout)
+        except TimeoutError:
+            raise UnavailableError("the node sends no heartbeats on the stream") from None
         finally:
-            reading.cancel()
+            watcher.cancel()
+
+    async def _expire_when_silent(self, limit: asyncio.Timeout) -> None:
+        """It starts after the first silent interval."""
+        silent = 1
+        while silent < _MAX_SILENT_INTERVALS or await self._channel.is_congested():
+            await asyncio.sleep(_HEARTBEAT_INTERVAL)
+            silent += 1
+        limit.reschedule(asyncio.get_running_loop().time())
 
     async def _write(self, request_type: Any) -> None:
         while self._outbox or not self._finishing:

@@ -94,8 +94,9 @@ class Command(dict[str, Any]):
     def decode_ahead(self) -> None:
         for name in self.keys() & {"key", "keys", "value", "data"}:
             self[name] = list(map(decode, self[name])) if isinstance(self[name], list) else self.data(name)
-        for part in self.get("writes") or self.get("messages", ()):
-            part.decode_ahead()
+        for name in self.keys() & {"writes", "messages", "compare", "success", "failure"}:
+            for part in self[name]:
+                part.decode_ahead()
 
     def int64(self, name: str) -> int | None:
         return int(self[name]) if name in self else None

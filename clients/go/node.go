@@ -30,6 +30,9 @@ const (
 	// No valid request is larger. A node would end a stream that carried one, and with it other callers' requests.
 	maxRequestBytes  = 3 << 20
 	maxResponseBytes = 16 << 20
+	// The flow-control windows have fixed sizes. To adapt them, gRPC would send a ping after nearly every response.
+	streamWindowBytes     = 4 << 20
+	connectionWindowBytes = 16 << 20
 )
 
 // node is the connection to one address.
@@ -72,6 +75,8 @@ func (c *Client) newNode(endpoint string, maxRedialPause time.Duration) (*node, 
 		// For a connection that drains, which no probe reaches. The sum is the time that a node allows for a request's
 		// arrival.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 20 * time.Second}),
+		grpc.WithStaticStreamWindowSize(streamWindowBytes),
+		grpc.WithStaticConnWindowSize(connectionWindowBytes),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithUnaryInterceptor(n.interceptCall),
 		grpc.WithStreamInterceptor(n.interceptStream),

@@ -406,7 +406,7 @@ void callTests() {
       final call = await a.nextCall();
       final subjects = call.request.list<Fields>('messages').map((each) => each.string('subject')).join(' ');
       subjects.contains('bad')
-          ? call.failCall(Code.invalidArgument, 'MALFORMED', 'NOT_DELIVERED')
+          ? call.failCall(Code.invalidArgument, 'APPLICATION', 'DELIVERED')
           : call.reply({'sequence': '7'});
       return subjects;
     }

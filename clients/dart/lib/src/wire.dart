@@ -26,8 +26,12 @@ BigInt _parseUint64(String digits) => digits.length <= 15 ? BigInt.from(int.pars
 
 Never invalid(String message) => throw RequestException(Code.invalidArgument, message);
 
-bool isInvalidRequest(Object? error) =>
-    error is RequestException && (error.code == Code.invalidArgument || error.code == Code.outOfRange);
+/// Whether a node or its topic has rejected a request for its contents, so that nothing was done.
+bool isInvalidRequest(Object? error) => switch (error) {
+  RequestException(:final code) ||
+  ApplicationException(:final code) => code == Code.invalidArgument || code == Code.outOfRange,
+  _ => false,
+};
 
 final _loneSurrogate = RegExp(r'[\ud800-\udfff]', unicode: true);
 

@@ -244,8 +244,14 @@ class Caller {
 
   DriverJson Lock(const DriverJson& c) {
     lock_has_own_lease_ = !c.contains("granted");
-    if (lock_has_own_lease_) Grant(c);
-    lock_ = Checked(client_.locks().Lock(Text(c["name"]), lease_->id()));
+    if (lock_has_own_lease_) {
+      const absl::Duration ttl = absl::Milliseconds(c["ttl_ms"].get<int64_t>());
+      const LockApi::Place place = Checked(client_.locks().Join(Text(c["name"]), ttl, "", kTimeout));
+      lease_ = std::make_unique<LeaseKeeper>(client_.leases(), place.lease);
+      lock_ = Checked(client_.locks().Await(place, {}));
+    } else {
+      lock_ = Checked(client_.locks().Lock(Text(c["name"]), lease_->id()));
+    }
     return {{"token", std::to_string(lock_.token)}};
   }
 

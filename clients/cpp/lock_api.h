@@ -5,8 +5,15 @@
 //   client.Commit(Txn().If(lock->StillHeld()).Then(Txn::Put("jobs/next", "7"))).Wait();
 //   client.locks().Unlock(*lock);
 //
-// A lease has one place in a lock's queue, so threads that compete with each other need a lease each. A LockKeeper
-// (lock_keeper.h) tells a holder when it has lost the lock.
+// A lease has one place in a lock's queue, so threads that compete with each other need a lease each. Join grants one
+// in the write that takes the place, and revoking it releases the lock:
+//
+//   absl::StatusOr<LockApi::Place> place = client.locks().Join("jobs", absl::Seconds(10));
+//   LeaseKeeper keeper(client.leases(), place->lease);
+//   absl::StatusOr<LockApi::Entry> lock = client.locks().Await(*place, {});
+//   client.leases().Revoke(keeper.id());
+//
+// A LockKeeper (lock_keeper.h) tells a holder when it has lost the lock.
 #ifndef TROUPE_CLIENTS_CPP_LOCK_API_H_
 #define TROUPE_CLIENTS_CPP_LOCK_API_H_
 
@@ -20,6 +27,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "clients/cpp/kv_api.h"
+#include "clients/cpp/lease_api.h"
 #include "clients/cpp/txn.h"
 
 namespace troupe {
@@ -45,6 +53,15 @@ class LockApi {
     Entry holder;  // the caller's entry if it has acquired the lock
   };
 
+  // An entry that has a lease of its own, and the queue at the time when it joined.
+  struct Place {
+    LeaseApi::Lease lease;
+    Entry entry;
+    Entry holder;
+    bool acquired = false;
+    uint32_t ahead = 0;  // the entries before this one
+  };
+
   struct State {
     std::optional<Entry> holder;  // none if the lock is free
     uint32_t waiters = 0;
@@ -64,6 +81,14 @@ class LockApi {
   // A lease that holds or awaits the lock already does not acquire it, and keeps its place.
   virtual absl::StatusOr<Attempt> TryLock(std::string_view name, uint64_t lease, std::string_view value = {},
                                           absl::Duration timeout = KvApi::kTimeout) = 0;
+
+  // Grants a lease and puts it into the queue, in one write, and does not wait. Before it fails it revokes the lease,
+  // which can take another `timeout`. If that fails too, the error says so, and the place ends after the TTL.
+  virtual absl::StatusOr<Place> Join(std::string_view name, absl::Duration ttl, std::string_view value = {},
+                                     absl::Duration timeout = KvApi::kTimeout) = 0;
+  // Waits as Lock does, but writes nothing: after a failure, the place remains until its lease is revoked or expires.
+  // A place that was acquired when it joined is returned without a call. It ignores `options.value`.
+  virtual absl::StatusOr<Entry> Await(const Place& place, const LockOptions& options) = 0;
 
   // Releases the entry with this name, lease and token; token 0 stands for any. Returns false if it was gone already,
   // also by an unacknowledged attempt.

@@ -104,6 +104,7 @@ class FakeCoordinationNode {
   FakeMethod<kv::v1::WatchRequest, WatchWriter> watch;
   FakeMethod<kv::v1::GrantLeaseRequest, kv::v1::GrantLeaseResponse> grant;
   FakeMethod<kv::v1::KeepLeaseAliveRequest, kv::v1::KeepLeaseAliveResponse> keep_alive;
+  FakeMethod<kv::v1::RevokeLeaseRequest, kv::v1::RevokeLeaseResponse> revoke;
   FakeMethod<kv::v1::DescribeLeaseRequest, kv::v1::DescribeLeaseResponse> describe;
   FakeMethod<kv::v1::AcquireLockRequest, kv::v1::AcquireLockResponse> acquire;
   FakeMethod<kv::v1::ReleaseLockRequest, kv::v1::ReleaseLockResponse> release;
@@ -168,6 +169,9 @@ class FakeCoordinationNode {
     grpc::Status KeepAlive(Context*, const kv::v1::KeepLeaseAliveRequest* in,
                            kv::v1::KeepLeaseAliveResponse* out) override {
       return node.keep_alive.Serve(*in, *out);
+    }
+    grpc::Status Revoke(Context*, const kv::v1::RevokeLeaseRequest* in, kv::v1::RevokeLeaseResponse* out) override {
+      return node.revoke.Serve(*in, *out);
     }
     grpc::Status Describe(Context*, const kv::v1::DescribeLeaseRequest* in,
                           kv::v1::DescribeLeaseResponse* out) override {

@@ -53,6 +53,60 @@ TEST_F(SingleNodeTest, ALockWaitsThroughFailuresWithOneRequestId) {
   EXPECT_EQ(node_.release.Requests().at(0).ShortDebugString(), kRelease);
 }
 
+TEST_F(SingleNodeTest, JoinTakesAFreeLockAndItsLeaseWithOneRequestId) {
+  node_.acquire.Set([](size_t number, const auto&, auto& response) {
+    if (number == 0) return grpc::Status(grpc::UNAVAILABLE, "stopping");
+    return Parse("acquired: true entry { key: '{l}/lock/9' token: 5 lease: 9 }", response);
+  });
+  const absl::Duration before = TimeSinceBoot();
+  const LockApi::Place place = client_.locks().Join("l", absl::Hours(1), "me", kPatient).value();
+  EXPECT_EQ(place.lease.id, 9);
+  EXPECT_GE(place.lease.deadline, before + absl::Hours(1));
+  EXPECT_LE(place.lease.deadline, TimeSinceBoot() + absl::Hours(1));
+  EXPECT_EQ(client_.locks().Await(place, {}).value().token, 5);
+
+  const auto requests = node_.acquire.Requests();
+  ASSERT_EQ(requests.size(), 2);
+  EXPECT_EQ(requests[1].lease_ttl_ms(), 3'600'000);
+  EXPECT_EQ(requests[1].value(), "me");
+  EXPECT_NE(IdOf(requests[0]), "");
+  EXPECT_EQ(IdOf(requests[1]), IdOf(requests[0]));
+  EXPECT_TRUE(node_.grant.Requests().empty());
+}
+
+TEST_F(SingleNodeTest, ACancelledJoinLearnsItsLeaseAndRevokesIt) {
+  node_.acquire.Set([&](size_t number, const auto&, auto& response) {
+    if (number > 0) return Parse(kQueued, response);
+    client_.CancelCalls();
+    return node_.Hang();
+  });
+  node_.revoke.Set(Answers("revoked: true"));
+  EXPECT_FALSE(client_.locks().Join("l", absl::Hours(1), "", kPatient).ok());
+  const auto requests = node_.acquire.Requests();
+  ASSERT_EQ(requests.size(), 2);
+  EXPECT_EQ(IdOf(requests[1]), IdOf(requests[0]));
+  ASSERT_EQ(node_.revoke.Requests().size(), 1);
+  EXPECT_EQ(node_.revoke.Requests()[0].lease(), 9);
+}
+
+TEST_F(SingleNodeTest, AwaitPollsWithTheTokenAndKeepsItsPlace) {
+  node_.acquire.Set([](size_t number, const auto&, auto& response) {
+    if (number == 1) return grpc::Status(grpc::UNAVAILABLE, "stopping");
+    return Parse(absl::StrCat(kQueued, number == 3 ? " acquired: true" : ""), response);
+  });
+  const LockApi::Place place = client_.locks().Join("l", absl::Hours(1), "", kPatient).value();
+  EXPECT_EQ(client_.locks().Await(place, {.wait = absl::ZeroDuration()}).status(),
+            absl::DeadlineExceededError("lock \"l\" is still held by lease 0000000000000008 after 0"));
+  EXPECT_EQ(client_.locks().Await(place, {.timeout = kPatient}).value().token, 5);
+
+  const auto requests = node_.acquire.Requests();
+  ASSERT_EQ(requests.size(), 4);
+  EXPECT_EQ(requests[3].token(), 5);
+  EXPECT_EQ(requests[3].lease(), 9);
+  EXPECT_EQ(requests[3].lease_ttl_ms(), 0);
+  EXPECT_TRUE(node_.release.Requests().empty());
+}
+
 TEST_F(SingleNodeTest, ATimeoutAndTryLockLeaveTheQueue) {
   std::atomic<int> token = 5;
   node_.acquire.Set([&](size_t, const auto& request, auto& response) {

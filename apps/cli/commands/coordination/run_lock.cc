@@ -112,16 +112,16 @@ class LockRun {
         claim_(std::move(claim)),
         timeout_(call.invocation.settings.timeout),
         release_timeout_(timeout_),
-        // A grant, leaving the queue and the release may each take the timeout.
-        trap_(print_.console(), 3 * timeout_ + absl::Seconds(1)) {}
+        // Joining the queue, and leaving it or the release, may each take the timeout.
+        trap_(print_.console(), 2 * timeout_ + absl::Seconds(1)) {}
 
   ExitCode Run() {
-    const absl::StatusOr<LeaseApi::Lease> lease = api_.leases().Grant(claim_.ttl, timeout_);
-    if (!lease.ok()) return print_.Failed(lease.status(), Effect::kReads);
-    const ExitCode code = AcquireAndHold(*lease);
+    const absl::StatusOr<LockApi::Place> place = api_.locks().Join(claim_.name, claim_.ttl, claim_.value, timeout_);
+    if (!place.ok()) return print_.Failed(place.status(), Effect::kReads);
+    const ExitCode code = AwaitAndHold(*place);
     if (survivors_) {
       print_.Note("warning: some processes of the command could not be killed; the lock is left to expire");
-    } else if (const auto revoked = api_.leases().Revoke(lease->id, release_timeout_); !revoked.ok() && !lost_) {
+    } else if (const auto revoked = api_.leases().Revoke(place->lease.id, release_timeout_); !revoked.ok() && !lost_) {
       print_.Note(absl::StrCat("warning: ", Subject(), " was not released, and will expire in ",
                                absl::FormatDuration(claim_.ttl), ": ", FailureText(revoked.status(), Effect::kReads)));
     }
@@ -129,51 +129,31 @@ class LockRun {
   }
 
  private:
-  ExitCode AcquireAndHold(const LeaseApi::Lease& lease) {
+  ExitCode AwaitAndHold(const LockApi::Place& place) {
     std::stop_source cancel;
     const std::stop_callback on_signal(trap_.stop(), [&cancel] { cancel.request_stop(); });
-    const LeaseKeeper keeper(api_.leases(), lease, [&cancel](const absl::Status&) { cancel.request_stop(); });
-    const absl::Duration start = TimeSinceBoot();
-    absl::StatusOr<LockApi::Entry> entry = Acquire(lease.id, cancel.get_token());
+    const LeaseKeeper keeper(api_.leases(), place.lease, [&cancel](const absl::Status&) { cancel.request_stop(); });
+    absl::StatusOr<LockApi::Entry> entry = Await(place, cancel.get_token());
     if (trap_.stop().stop_requested()) return trap_.exit_code();
     if (entry.ok()) {
-      const HeldLock lock(api_.locks(), *std::move(entry), keeper, lease.ttl, timeout_);
+      const HeldLock lock(api_.locks(), *std::move(entry), keeper, place.lease.ttl, timeout_);
       return claim_.command.empty() ? Hold(lock, keeper) : RunUnder(lock);
     }
     if (const absl::Status loss = absl::IsNotFound(entry.status()) ? entry.status() : keeper.status(); !loss.ok()) {
       return Lost(absl::StrCat("lost the place in the queue for ", Subject(), ": ", FailureText(loss, Effect::kReads)));
     }
-    // A very short wait ends before a holder is reported. A request that got no reply takes the whole timeout.
-    const bool contended = holder_.has_value() || TimeSinceBoot() - start < timeout_;
-    if (!contended || !absl::IsDeadlineExceeded(entry.status())) {
-      return print_.Failed(entry.status(), Effect::kReads);
-    }
-    if (!holder_.has_value()) {
-      const auto state = api_.locks().Holder(claim_.name, timeout_);
-      if (state.ok()) holder_ = state->holder;
-    }
-    return print_.Error(
-        holder_.has_value() ? "gave up waiting: " + HeldBy() : FailureText(entry.status(), Effect::kReads),
-        ExitCode::kNotAcquired);
+    if (!absl::IsDeadlineExceeded(entry.status())) return print_.Failed(entry.status(), Effect::kReads);
+    return print_.Error("gave up waiting: " + HeldBy(), ExitCode::kNotAcquired);
   }
 
-  absl::StatusOr<LockApi::Entry> Acquire(uint64_t lease, const std::stop_token& cancel) {
-    const std::string& value = claim_.value;
-    if (claim_.wait == absl::ZeroDuration()) {
-      const absl::StatusOr<LockApi::Attempt> attempt = api_.locks().TryLock(claim_.name, lease, value, timeout_);
-      if (!attempt.ok()) return attempt.status();
-      if (attempt->acquired) return attempt->holder;
-      holder_ = attempt->holder;
-      return absl::DeadlineExceededError("the lock is held");
-    }
+  absl::StatusOr<LockApi::Entry> Await(const LockApi::Place& place, const std::stop_token& cancel) {
+    holder_ = place.holder;
     WaitProgress progress(print_);
     const auto on_wait = [&](const LockApi::Entry& holder, uint32_t ahead) {
       holder_ = holder;
       progress.Show(absl::StrCat("waiting: ", HeldBy(), "; ", ahead, " ahead"));
     };
-    return api_.locks().Lock(
-        claim_.name, lease,
-        {.value = value, .wait = claim_.wait, .timeout = timeout_, .cancel = cancel, .on_wait = on_wait});
+    return api_.locks().Await(place, {.wait = claim_.wait, .timeout = timeout_, .cancel = cancel, .on_wait = on_wait});
   }
 
   ExitCode Hold(const HeldLock& lock, const LeaseKeeper& keeper) {
@@ -237,8 +217,8 @@ class LockRun {
   }
 
   std::string HeldBy() const {
-    const std::string value = holder_->value.empty() ? "" : Quoted(holder_->value, kMaxShownValueBytes) + " with ";
-    return absl::StrCat(Subject(), " is held by ", value, "lease ", FormatLeaseId(holder_->lease));
+    const std::string value = holder_.value.empty() ? "" : Quoted(holder_.value, kMaxShownValueBytes) + " with ";
+    return absl::StrCat(Subject(), " is held by ", value, "lease ", FormatLeaseId(holder_.lease));
   }
 
   Printer& print_;
@@ -248,7 +228,7 @@ class LockRun {
   const absl::Duration timeout_;
   absl::Duration release_timeout_;
   SignalTrap trap_;
-  std::optional<LockApi::Entry> holder_;  // the last that was seen while waiting
+  LockApi::Entry holder_;  // the last that was seen while waiting
   bool lost_ = false;
   bool survivors_ = false;
 };

@@ -3,6 +3,7 @@
 #define TROUPE_CLIENTS_CPP_INTERNAL_CALLS_CLIENT_LEASES_H_
 
 #include <cstdint>
+#include <functional>
 #include <stop_token>
 #include <string>
 
@@ -21,6 +22,16 @@ class ClientLeases final : public LeaseApi {
   absl::StatusOr<bool> Revoke(uint64_t lease, absl::Duration timeout) override;
   absl::StatusOr<Info> Describe(uint64_t lease, bool with_keys, absl::Duration timeout) override;
   absl::StatusOr<Page> List(const std::string& page_token, absl::Duration timeout) override;
+
+  // Sends one attempt of a write that grants a lease, under this request ID, and sets `lease` to the lease's ID.
+  using GrantingRpc =
+      std::function<grpc::Status(const Connection&, grpc::ClientContext*, const WriteIds::Id&, uint64_t& lease)>;
+  // Gets the error of a grant whose lease may exist although the caller will not learn its ID, while the request ID is
+  // still in use. Returns the error for the caller.
+  using AbandonGrant = std::function<absl::Status(absl::Status error)>;
+  // Grant, by any such write.
+  absl::StatusOr<Lease> GrantBy(const GrantingRpc& rpc, uint64_t ttl_ms, absl::Duration timeout,
+                                const AbandonGrant& abandon = std::identity());
 
  private:
   RetryingCalls& calls_;

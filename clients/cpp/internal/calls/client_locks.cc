@@ -9,6 +9,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "clients/cpp/internal/calls/client_leases.h"
 #include "clients/cpp/internal/calls/request_wire.h"
 #include "clients/cpp/lease_api.h"
 #include "kvstore/keyspace/limits.h"
@@ -42,6 +43,33 @@ absl::StatusOr<bool> ReleaseLockEntry(RetryingCalls& calls, const LockApi::Entry
   return response->released();
 }
 
+absl::Status WithMessage(const absl::Status& base, const std::string& message) {
+  absl::Status status(base.code(), message);
+  // Copying a Cord would need another Abseil library.
+  base.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) {
+    status.SetPayload(url, absl::Cord(std::string(payload)));
+  });
+  return status;
+}
+
+// Completing the request under its ID gives the lease's ID, and keeps a delayed copy from joining afterwards. It cannot
+// be cancelled, because it may follow a cancellation.
+absl::Status LeaveUnansweredJoin(RetryingCalls& calls, const kv::v1::AcquireLockRequest& join, absl::Duration timeout) {
+  const absl::Time deadline = absl::Now() + timeout;
+  const auto joined = calls.Call(&LockStub::Acquire, join, {.timeout = timeout, .writes = true}, std::stop_token());
+  if (!joined.ok()) return absl::IsNotFound(joined.status()) ? absl::OkStatus() : joined.status();
+  kv::v1::RevokeLeaseRequest revoke;
+  revoke.set_lease(joined->entry().lease());
+  return calls
+      .Call(&LeaseServiceStub::Revoke, revoke, {.timeout = deadline - absl::Now(), .writes = true}, std::stop_token())
+      .status();
+}
+
+absl::Status GaveUpWaiting(const LockApi::Entry& holder, absl::Duration wait) {
+  return absl::DeadlineExceededError(absl::StrCat("lock ", KeyForPeople(holder.name), " is still held by lease ",
+                                                  FormatLeaseId(holder.lease), " after ", absl::FormatDuration(wait)));
+}
+
 class LockAcquisition {
  public:
   LockAcquisition(RetryingCalls& calls, WriteIds& ids, LockStay stay, const LockOptions& options)
@@ -60,11 +88,21 @@ class LockAcquisition {
     if (!status.ok() && !(sent_ && (OutcomeUnknown(status) || IsRetryable(status)))) return status;
     if (status.ok()) status = AwaitTurn(start + options_.wait, cancel);
     if (absl::IsNotFound(status)) return status;  // the place has ended with the lease
-    if (status.ok() && last_->acquired()) return LockApi::Attempt{true, EntryOf(last_->entry())};
+    if (status.ok() && last_->acquired) return LockApi::Attempt{true, last_->entry};
 
     if (const absl::Status left = Leave(); !left.ok()) return StillQueued(status, left);
     if (!status.ok()) return status;
-    return LockApi::Attempt{false, EntryOf(last_->holder())};
+    return LockApi::Attempt{false, last_->holder};
+  }
+
+  // Waits with an entry that is in the queue already, and stays there.
+  absl::StatusOr<LockApi::Entry> Await(const LockApi::Place& place, const std::stop_token& cancel) {
+    if (cancel.stop_requested()) return absl::CancelledError("cancelled");
+    request_.set_token(stay_.token);
+    last_ = {place.acquired, place.entry, place.holder, place.ahead};
+    if (absl::Status status = AwaitTurn(absl::Now() + options_.wait, cancel); !status.ok()) return status;
+    if (!last_->acquired) return GaveUpWaiting(last_->holder, options_.wait);
+    return last_->entry;
   }
 
   // It cannot be cancelled, because it follows a cancellation.
@@ -92,6 +130,13 @@ class LockAcquisition {
   const LockStay& stay() const { return stay_; }
 
  private:
+  struct Answer {
+    bool acquired = false;
+    LockApi::Entry entry;
+    LockApi::Entry holder;
+    uint32_t ahead = 0;
+  };
+
   LockApi::Entry EntryOf(const kv::v1::LockEntry& wire) const { return LockEntryFromWire(request_.name(), wire); }
 
   // NOT_FOUND from a node means that the lease has ended, or that another of its users has left the place during the
@@ -139,17 +184,17 @@ class LockAcquisition {
                        KeyForPeople(request_.name()), ", and another user of the lease has taken one"));
     }
     stay_.token = token;
-    last_ = std::move(response);
+    last_ = {response.acquired(), EntryOf(response.entry()), EntryOf(response.holder()), response.ahead()};
     return status;
   }
 
   // Also returns OK when the time is up.
   absl::Status AwaitTurn(absl::Time give_up, const std::stop_token& cancel) {
     std::optional<std::pair<uint64_t, uint32_t>> reported;
-    for (RetryBackoff backoff; !last_->acquired() && absl::Now() < give_up;) {
-      const std::pair place(last_->holder().token(), last_->ahead());
+    for (RetryBackoff backoff; !last_->acquired && absl::Now() < give_up;) {
+      const std::pair place(last_->holder.token, last_->ahead);
       if (options_.on_wait != nullptr && std::exchange(reported, place) != place) {
-        options_.on_wait(EntryOf(last_->holder()), last_->ahead());
+        options_.on_wait(last_->holder, last_->ahead);
       }
       absl::Status status = Poll(NextPoll(give_up), std::min(options_.timeout, kDefaultTimeout), cancel);
       if (status.ok()) continue;
@@ -161,14 +206,9 @@ class LockAcquisition {
 
   absl::Status StillQueued(const absl::Status& cause, const absl::Status& left) const {
     const absl::Status& base = cause.ok() ? left : cause;
-    absl::Status status(base.code(), absl::StrCat(cause.ok() ? "the lock is taken" : cause.message(), "; lease ",
-                                                  FormatLeaseId(request_.lease()), " may still be in the queue (",
-                                                  left.message(), "), so unlock or revoke it"));
-    // Copying a Cord would need another Abseil library.
-    base.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) {
-      status.SetPayload(url, absl::Cord(std::string(payload)));
-    });
-    return status;
+    return WithMessage(base, absl::StrCat(cause.ok() ? "the lock is taken" : cause.message(), "; lease ",
+                                          FormatLeaseId(request_.lease()), " may still be in the queue (",
+                                          left.message(), "), so unlock or revoke it"));
   }
 
   RetryingCalls& calls_;
@@ -176,7 +216,7 @@ class LockAcquisition {
   const LockOptions& options_;
   LockStay stay_;
   kv::v1::AcquireLockRequest request_;
-  std::optional<kv::v1::AcquireLockResponse> last_;
+  std::optional<Answer> last_;
   std::optional<LockApi::Entry> holder_if_in_use_;
   bool sent_ = false;  // whether a request may have joined the queue
   bool orphaned_ = false;
@@ -229,9 +269,7 @@ absl::StatusOr<LockApi::Entry> ClientLocks::Lock(std::string_view name, uint64_t
                                                  ", maybe from an attempt whose answer was lost; unlock that first, or "
                                                  "give each competing thread its own lease"));
   }
-  return absl::DeadlineExceededError(absl::StrCat("lock ", KeyForPeople(name), " is still held by lease ",
-                                                  FormatLeaseId(attempt->holder.lease), " after ",
-                                                  absl::FormatDuration(options.wait)));
+  return GaveUpWaiting(attempt->holder, options.wait);
 }
 
 absl::StatusOr<LockApi::Attempt> ClientLocks::TryLock(std::string_view name, uint64_t lease, std::string_view value,
@@ -239,6 +277,39 @@ absl::StatusOr<LockApi::Attempt> ClientLocks::TryLock(std::string_view name, uin
   const LockOptions options{.value = std::string(value), .wait = absl::ZeroDuration(), .timeout = timeout};
   bool lease_in_use = false;
   return Acquire(name, lease, options, lease_in_use);
+}
+
+absl::StatusOr<LockApi::Place> ClientLocks::Join(std::string_view name, absl::Duration ttl, std::string_view value,
+                                                 absl::Duration timeout) {
+  kv::v1::AcquireLockRequest request;
+  request.set_name(name.data(), name.size());
+  request.set_value(value.data(), value.size());
+  request.set_lease_ttl_ms(ToMillis(ttl));
+  kv::v1::AcquireLockResponse response;
+  const auto join = [&](const Connection& connection, grpc::ClientContext* context, const WriteIds::Id& id,
+                        uint64_t& lease) {
+    id.Fill(*request.mutable_request_id());
+    grpc::Status status = LockStub(connection.channel).Acquire(context, request, &response);
+    lease = response.entry().lease();
+    return status;
+  };
+  const auto leave = [&](const absl::Status& error) {
+    const absl::Status left = LeaveUnansweredJoin(calls_, request, timeout);
+    if (left.ok()) return error;
+    return WithMessage(error, absl::StrCat(error.message(), "; a lease may be in the lock's queue until it expires in ",
+                                           absl::FormatDuration(ttl)));
+  };
+  const absl::StatusOr<LeaseApi::Lease> lease =
+      ClientLeases(calls_, ids_).GrantBy(join, request.lease_ttl_ms(), timeout, leave);
+  if (!lease.ok()) return lease.status();
+  return Place{*lease, LockEntryFromWire(name, response.entry()), LockEntryFromWire(name, response.holder()),
+               response.acquired(), response.ahead()};
+}
+
+absl::StatusOr<LockApi::Entry> ClientLocks::Await(const Place& place, const LockOptions& options) {
+  const CancelScope scope(calls_, options.cancel);
+  LockStay stay{.name = place.entry.name, .lease = place.lease.id, .id = ids_.Take(), .token = place.entry.token};
+  return LockAcquisition(calls_, ids_, std::move(stay), options).Await(place, scope.token());
 }
 
 absl::StatusOr<bool> ClientLocks::Unlock(const Entry& entry, absl::Duration timeout) {

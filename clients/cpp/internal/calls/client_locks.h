@@ -34,6 +34,9 @@ class ClientLocks final : public LockApi {
   absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease, const LockOptions& options) override;
   absl::StatusOr<Attempt> TryLock(std::string_view name, uint64_t lease, std::string_view value,
                                   absl::Duration timeout) override;
+  absl::StatusOr<Place> Join(std::string_view name, absl::Duration ttl, std::string_view value,
+                             absl::Duration timeout) override;
+  absl::StatusOr<Entry> Await(const Place& place, const LockOptions& options) override;
   absl::StatusOr<bool> Unlock(const Entry& entry, absl::Duration timeout) override;
   absl::StatusOr<State> Observe(std::string_view name, uint64_t known_token, absl::Duration wait,
                                 absl::Duration timeout, const std::stop_token& cancel) override;

@@ -35,9 +35,10 @@ absl::Status LeftForNextPage() { return absl::CancelledError("the shard is left 
 
 // How many of a page's entries to ask each shard for, so that a second round is rare. Keys are spread by hash, so a
 // shard's share deviates from the mean by about its root. Twice the mean leaves room for a filter.
-size_t FirstChunkEntries(size_t page_entries, size_t shards) {
+size_t FirstChunkEntries(size_t page_entries, size_t shards, bool filtered) {
   const double mean = static_cast<double>(page_entries) / static_cast<double>(shards);
-  return std::min(page_entries, static_cast<size_t>(std::lround(mean + std::max(mean, 4 * std::sqrt(mean)))));
+  const double margin = std::max(filtered ? mean : 0, 4 * std::sqrt(mean));
+  return std::min(page_entries, static_cast<size_t>(std::lround(mean + margin)));
 }
 
 }  // namespace
@@ -179,9 +180,11 @@ ScanShard KeyListing::QuestionTo(ShardId shard, const std::vector<ShardId>& roun
   const ShardId listed = merger_->ListedShardOf(shard);
   if (ComesFirst(shard, round)) {
     bytes = std::min(request_.max_bytes, kFirstShardChunkBytes / merger_->map().LiveShardsOf(listed).size());
-  } else if (!request_.holds_views) {
+  } else if (!request_.holds_views && !after.has_value()) {
     // A shard that is asked again has more than its share.
-    if (!after.has_value()) entries = FirstChunkEntries(entries, round.size());
+    entries = FirstChunkEntries(entries, round.size(), request_.filter != nullptr);
+    // With few shards, a small chunk would end before that share, and every page would take a second round.
+    if (!in_shard_order()) bytes = std::max(bytes, request_.max_bytes / round.size());
   }
   entries = std::max(entries, request_.min_chunk_entries);
   if (after.has_value() && request_.filter != nullptr) entries = kMaxPageEntries;
@@ -237,7 +240,7 @@ void KeyListing::Advance() {
     }
   }
   if (wanted.empty()) {
-    page_.entries = merger_->page();
+    page_.entries = merger_->TakePage();
     lock.Unlock();
     return request_.reads_large_values ? ReadLargeValues() : Answer();
   }

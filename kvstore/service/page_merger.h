@@ -11,6 +11,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kvstore/keyspace/ids.h"
@@ -64,6 +65,8 @@ class PageMerger {
   void Add(ShardId shard, ScanResult chunk, const RowFilter& filter = nullptr);
 
   const std::vector<PageEntry>& page() const { return page_; }
+  // Call BeginPage next.
+  std::vector<PageEntry> TakePage() { return std::move(page_); }
   // Whether keys may remain after the page's last one. In key order and without a filter, they do.
   bool more() const;
 

@@ -93,6 +93,23 @@ TEST_F(KeyRoundTripsTest, Watches) {
   EXPECT_EQ(RoundTripsOf(write_and_see), 2);
 }
 
+class FewShardsRoundTripsTest : public RoundTripFixture {
+ protected:
+  FewShardsRoundTripsTest() { cluster_.shards = 3; }
+};
+
+TEST_F(FewShardsRoundTripsTest, AFullPageTakesNoMoreRoundsThanAShortOne) {
+  // Long keys, so that each shard's share of the page has about 100 kB.
+  const std::string prefix(300, 'k');
+  for (const char* batch : {"a", "b"}) Fill(prefix + batch, 1000);
+  kv::v1::ListRequest request;
+  request.set_prefix(prefix);
+  request.set_page_size(20);
+  const int of_short_page = RoundTripsOf(entry().kv(), &KvService::List, request);
+  request.set_page_size(1000);
+  EXPECT_EQ(RoundTripsOf(entry().kv(), &KvService::List, request), of_short_page);
+}
+
 class WatchRoundTripsTest : public RoundTripFixture {
  protected:
   WatchRoundTripsTest() { cluster_.shards = 64; }

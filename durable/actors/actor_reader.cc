@@ -181,14 +181,22 @@ Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefi
                                              memory);
 }
 
+Task<std::vector<actor::v1::Event>> ReadStoredEvents(Router& router, std::string actor, uint64_t from, size_t limit,
+                                                     Instant deadline, ResultMemory* memory) {
+  ResultMemory own_memory;
+  co_return co_await ReadNumberedRows<actor::v1::Event>(router, ActorKeys(actor).EventPrefix(), from, limit,
+                                                        kMaxPageBytes, deadline, MaxEventsInRow(actor),
+                                                        memory == nullptr ? &own_memory : memory);
+}
+
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline,
                            ResultMemory* memory) {
   ResultMemory own_memory;
   if (memory == nullptr) memory = &own_memory;
   const size_t in_row = MaxEventsInRow(actor);
   for (bool may_repeat = true;; may_repeat = false) {
-    absl::StatusOr<std::vector<actor::v1::Event>> events = co_await ReadNumberedRows<actor::v1::Event>(
-        router, ActorKeys(actor).EventPrefix(), from, limit, kMaxPageBytes, deadline, in_row, memory);
+    absl::StatusOr<std::vector<actor::v1::Event>> events =
+        co_await ReadStoredEvents(router, actor, from, limit, deadline, memory);
     if (!events.ok()) co_return events.status();
     ResultMemory head_memory{.auxiliary = true};
     // Read second, so that `last` covers the page, and `first` explains any gap before it.

@@ -50,6 +50,10 @@ Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefi
                                                size_t max_bytes = SIZE_MAX);
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline,
                            ResultMemory* memory = nullptr);
+// Saves the read of the head, which alone can tell what has been truncated: the events may begin after `from`, and the
+// first ones may be older than the journal's first. It stays within the node's budget until it returns.
+Task<std::vector<actor::v1::Event>> ReadStoredEvents(Router& router, std::string actor, uint64_t from, size_t limit,
+                                                     Instant deadline, ResultMemory* memory = nullptr);
 // Actors that hold data, shard by shard, and ascending within each. An empty type lists all. A page is full unless it
 // is the last, or half of the time is used.
 Task<ActorNamePage> ListActors(Router& router, std::string type, std::string token, size_t limit, Instant deadline,

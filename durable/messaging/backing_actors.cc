@@ -66,9 +66,14 @@ Future<void> BackingActors::AwaitChange(AwaitNewVersion await, Instant until) co
   return notifier_.Ask(std::move(await), left);
 }
 
-Task<EventPage> BackingActors::ReadJournal(const std::string& name, uint64_t from, size_t limit,
-                                           Instant deadline) const {
-  return durable::ReadEvents(node_.router, absl::StrCat(type_, ":", name), from, limit, deadline);
+Task<EventPage> BackingActors::ReadJournal(std::string name, uint64_t from, size_t limit, Instant deadline) const {
+  const std::string actor = absl::StrCat(type_, ":", name);
+  absl::StatusOr<std::vector<actor::v1::Event>> events =
+      co_await durable::ReadStoredEvents(node_.router, actor, from, limit, deadline);
+  if (!events.ok()) co_return events.status();
+  if (!events->empty() && events->front().sequence() == from) co_return EventPage{*std::move(events), from};
+  // Events have been truncated meanwhile, and only the head says how many.
+  co_return co_await durable::ReadEvents(node_.router, actor, from, limit, deadline);
 }
 
 Task<BackingPage> BackingActors::List(std::string token, StatePredicate is_deleted, uint32_t live_field,

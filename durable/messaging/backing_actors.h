@@ -88,7 +88,9 @@ class BackingActors {
   Future<void> AwaitChange(AwaitNewVersion await, Instant until) const;
   Future<RecallProbe::Result> Recall(const std::string& name) const { return notifier_.Ask(RecallProbe{name}); }
   // These two activate no actor.
-  Task<EventPage> ReadJournal(const std::string& name, uint64_t from, size_t limit, Instant deadline) const;
+  // The caller must have learned from the actor, during the same request, that its journal keeps `from`. The page has
+  // only `events` and `first`.
+  Task<EventPage> ReadJournal(std::string name, uint64_t from, size_t limit, Instant deadline) const;
   // A deleted topic or pool has a tombstone for some minutes, which `is_deleted` recognizes. It is in no page.
   // The shards skip it, because it lacks the field with the number `live_field`.
   using StatePredicate = bool (*)(const std::string& state);

@@ -223,7 +223,7 @@ TEST_F(ListingRoundTripsTest, Topics) {
   Send(topics(), &DurableTopics::CreateTopic, "topic: 't#'", 300);
   EXPECT_EQ(ListAll(topics(), &DurableTopics::ListTopics), "300 in 2");
   EXPECT_EQ(Trips(topics(), &DurableTopics::Append, "topic: 't0' messages { data: 'a' }"), 2);
-  EXPECT_EQ(Trips(topics(), &DurableTopics::Fetch, "topic: 't0'"), 6);
+  EXPECT_EQ(Trips(topics(), &DurableTopics::Fetch, "topic: 't0'"), 4);
   EXPECT_EQ(Trips(topics(), &DurableTopics::CreateTopic, "topic: 'new'"), 3);
   EXPECT_EQ(Trips(topics(), &DurableTopics::UpdateTopic, "topic: 'new' max_messages: 5"), 2);
   EXPECT_EQ(Trips(topics(), &DurableTopics::DescribeTopic, "topic: 'new'"), 2);

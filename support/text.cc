@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 
 namespace troupe {
 namespace {
@@ -102,7 +103,12 @@ std::string HarmlessJson(const std::string& json) {
 
 std::string AsWord(std::string_view bytes) {
   const std::string escaped = Escaped(bytes);
-  const bool plain = !bytes.empty() && escaped == bytes && bytes.find_first_of(" ;\"'") == std::string_view::npos &&
+  // A shell expands these even in double quotes.
+  if (bytes.find_first_of("$`!") != std::string_view::npos) {
+    return absl::StrCat("'", absl::StrReplaceAll(escaped, {{"'", R"('\'')"}}), "'");
+  }
+  const bool plain = !bytes.empty() && escaped == bytes &&
+                     bytes.find_first_of(" ;\"'|&<>()") == std::string_view::npos &&
                      std::string_view("-@#").find(bytes[0]) == std::string_view::npos;
   return plain ? escaped : Quoted(bytes);
 }

@@ -25,7 +25,8 @@ std::string Quoted(std::string_view bytes, size_t max_bytes = SIZE_MAX);
 std::string Harmless(std::string_view text);
 // The same for JSON from protobuf, which stays valid.
 std::string HarmlessJson(const std::string& json);
-// Returns a word that the tokeniser reads as `bytes`, in quotes only where they are needed.
+// Returns a word that the tokeniser reads as `bytes`, in quotes only where they are needed. A shell into which it is
+// pasted runs no part of it.
 std::string AsWord(std::string_view bytes);
 
 // The number of columns that printable text takes on a terminal.

@@ -54,6 +54,9 @@ TEST(TextTest, QuotesAWordOnlyWhereItMust) {
   EXPECT_EQ(AsWord(""), "\"\"");
   EXPECT_EQ(AsWord("a b"), "\"a b\"");
   EXPECT_EQ(AsWord("a;b"), "\"a;b\"");
+  EXPECT_EQ(AsWord("a|b>c"), "\"a|b>c\"");
+  EXPECT_EQ(AsWord("$(id)"), "'$(id)'");
+  EXPECT_EQ(AsWord("it's `id`"), R"('it'\''s `id`')");
   EXPECT_EQ(AsWord("--x"), "\"--x\"");
   EXPECT_EQ(AsWord("@x"), "\"@x\"");
   EXPECT_EQ(AsWord("#x"), "\"#x\"");

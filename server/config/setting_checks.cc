@@ -229,7 +229,8 @@ absl::Status CheckListenExposure(const NodeConfig& config, const GivenSetting& l
   const std::string host = HostOf(config.advertise.empty() ? config.listen : config.advertise);
   const std::string certified = IsWildcard(host) ? "$(hostname)" : absl::StrReplaceAll(host, {{"[", ""}, {"]", ""}});
   const std::string files = "certs/" + config.name;
-  const std::string flags = absl::StrCat(" --name=", config.name, " --listen=", AsWord(config.listen),
+  const std::string directory = config.data_dir.empty() ? "" : " --data-dir=" + AsWord(config.data_dir);
+  const std::string flags = absl::StrCat(" --name=", config.name, directory, " --listen=", AsWord(config.listen),
                                          " --tls-ca=certs/ca.crt --tls-cert=", files, ".crt --tls-key=", files, ".key");
   // Beyond loopback, a node that joins nobody creates no cluster by itself.
   const bool may_need_init = config.join.empty();

@@ -61,8 +61,8 @@ class OpenListenTest(HostsCase):
         error = self.execute(*host, node.NODE, "--data-dir=" + n1.data_dir, "--listen=10.0.1.2:7101").stdout
         create, _, start = (line.split() for line in re.findall(r"^ +(troupe.*)", error, re.MULTILINE))
         self.assertEqual(self.execute(node.CLI, *create[1:]).returncode, 0)
-        self.assertEqual(start[:3], ["troupe-node", "--name=n1", "--listen=10.0.1.2:7101"])
-        n1.start(*start[3:], listen="10.0.1.2:7101", tracer=host, cwd=self.directory)
+        self.assertEqual(start[:4], ["troupe-node", "--name=n1", "--data-dir=" + n1.data_dir, "--listen=10.0.1.2:7101"])
+        n1.start(*start[4:], listen="10.0.1.2:7101", tracer=host, cwd=self.directory)
 
         cli = [node.CLI, "--endpoint=" + n1.address, "--tls-ca=certs/ca.crt"]
         admin = ["--tls-cert=certs/admin.crt", "--tls-key=certs/admin.key"]

@@ -76,12 +76,11 @@ class OpenListenTest(HostsCase):
         lines = re.findall(r"^ +(troupe.*)", error.replace("$(hostname)", "10.0.1.2"), re.MULTILINE)
         create, init, start = (shlex.split(line) for line in lines)
         self.assertEqual(self.execute(node.CLI, *create[1:]).returncode, 0)
-        n1 = self.node()
-        done = self.execute(*host, node.NODE, *init[1:], "--data-dir=" + n1.data_dir)
+        done = self.execute(*host, node.NODE, *init[1:])
         self.assertEqual(done.returncode, 0, done.stdout)
         self.assertEqual(start[1:], init[2:])
         # Unlike the fixture, this runs no init of its own.
-        with subprocess.Popen([*host, node.NODE, *start[1:], "--data-dir=" + n1.data_dir], cwd=self.directory,
+        with subprocess.Popen([*host, node.NODE, *start[1:]], cwd=self.directory,
                               env=node.clean_environment(), stdout=subprocess.DEVNULL) as started:
             try:
                 status = self.execute(node.CLI, "--endpoint=10.0.1.2:7101", "--tls-ca=certs/ca.crt",

@@ -30,30 +30,31 @@ absl::StatusOr<LeaseApi::Lease> ClientLeases::Grant(absl::Duration ttl, absl::Du
   kv::v1::GrantLeaseRequest request;
   request.set_ttl_ms(ToMillis(ttl));
   const auto grant = [&](const Connection& connection, grpc::ClientContext* context, const WriteIds::Id& id,
-                         uint64_t& lease) {
+                         Lease& granted) {
     id.Fill(*request.mutable_request_id());
     kv::v1::GrantLeaseResponse response;
     grpc::Status status = LeaseStub(connection.channel).Grant(context, request, &response);
-    lease = response.lease();
+    granted.id = response.lease();
+    granted.ttl = absl::Milliseconds(response.ttl_ms());
     return status;
   };
-  return GrantBy(grant, request.ttl_ms(), timeout);
+  return GrantBy(grant, timeout);
 }
 
-absl::StatusOr<LeaseApi::Lease> ClientLeases::GrantBy(const GrantingRpc& rpc, uint64_t ttl_ms, absl::Duration timeout,
+absl::StatusOr<LeaseApi::Lease> ClientLeases::GrantBy(const GrantingRpc& rpc, absl::Duration timeout,
                                                       const AbandonGrant& abandon) {
   const std::stop_token cancel = calls_.CancelToken();
   const absl::Time deadline = absl::Now() + timeout;
   // A retry may only get the stored answer to the first attempt, so the TTL counts from that one.
   std::optional<absl::Duration> first_sent;
   const auto grant = [&](const WriteIds::Id& id, absl::Duration left) -> absl::StatusOr<Lease> {
-    uint64_t lease = 0;
+    Lease lease;
     const auto attempt = [&](const Connection& connection, grpc::ClientContext* context) {
       first_sent = first_sent.value_or(TimeSinceBoot());
       return rpc(connection, context, id, lease);
     };
     absl::Status status = calls_.Run(attempt, {.timeout = left, .writes = true}, cancel);
-    if (status.ok()) return LeaseSentAt(*first_sent, lease, ttl_ms);
+    if (status.ok()) return Lease{lease.id, lease.ttl, *first_sent + lease.ttl};
     // A node can also fail with UNAVAILABLE after the write.
     return first_sent.has_value() && (OutcomeUnknown(status) || IsRetryable(status)) ? abandon(status) : status;
   };

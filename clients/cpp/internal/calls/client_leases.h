@@ -23,14 +23,14 @@ class ClientLeases final : public LeaseApi {
   absl::StatusOr<Info> Describe(uint64_t lease, bool with_keys, absl::Duration timeout) override;
   absl::StatusOr<Page> List(const std::string& page_token, absl::Duration timeout) override;
 
-  // Sends one attempt of a write that grants a lease, under this request ID, and sets `lease` to the lease's ID.
+  // Sends one attempt of a write that grants a lease, under this request ID, and sets the ID and TTL of `granted`.
   using GrantingRpc =
-      std::function<grpc::Status(const Connection&, grpc::ClientContext*, const WriteIds::Id&, uint64_t& lease)>;
+      std::function<grpc::Status(const Connection&, grpc::ClientContext*, const WriteIds::Id&, Lease& granted)>;
   // Gets the error of a grant whose lease may exist although the caller will not learn its ID, while the request ID is
   // still in use. Returns the error for the caller.
   using AbandonGrant = std::function<absl::Status(absl::Status error)>;
   // Grant, by any such write.
-  absl::StatusOr<Lease> GrantBy(const GrantingRpc& rpc, uint64_t ttl_ms, absl::Duration timeout,
+  absl::StatusOr<Lease> GrantBy(const GrantingRpc& rpc, absl::Duration timeout,
                                 const AbandonGrant& abandon = std::identity());
 
  private:

@@ -287,10 +287,11 @@ absl::StatusOr<LockApi::Place> ClientLocks::Join(std::string_view name, absl::Du
   request.set_lease_ttl_ms(ToMillis(ttl));
   kv::v1::AcquireLockResponse response;
   const auto join = [&](const Connection& connection, grpc::ClientContext* context, const WriteIds::Id& id,
-                        uint64_t& lease) {
+                        LeaseApi::Lease& granted) {
     id.Fill(*request.mutable_request_id());
     grpc::Status status = LockStub(connection.channel).Acquire(context, request, &response);
-    lease = response.entry().lease();
+    granted.id = response.entry().lease();
+    granted.ttl = absl::Milliseconds(request.lease_ttl_ms());
     return status;
   };
   const auto leave = [&](const absl::Status& error) {
@@ -299,8 +300,7 @@ absl::StatusOr<LockApi::Place> ClientLocks::Join(std::string_view name, absl::Du
     return WithMessage(error, absl::StrCat(error.message(), "; a lease may be in the lock's queue until it expires in ",
                                            absl::FormatDuration(ttl)));
   };
-  const absl::StatusOr<LeaseApi::Lease> lease =
-      ClientLeases(calls_, ids_).GrantBy(join, request.lease_ttl_ms(), timeout, leave);
+  const absl::StatusOr<LeaseApi::Lease> lease = ClientLeases(calls_, ids_).GrantBy(join, timeout, leave);
   if (!lease.ok()) return lease.status();
   return Place{*lease, LockEntryFromWire(name, response.entry()), LockEntryFromWire(name, response.holder()),
                response.acquired(), response.ahead()};

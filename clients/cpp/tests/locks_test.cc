@@ -89,6 +89,15 @@ TEST_F(SingleNodeTest, ACancelledJoinLearnsItsLeaseAndRevokesIt) {
   EXPECT_EQ(node_.revoke.Requests()[0].lease(), 9);
 }
 
+TEST_F(SingleNodeTest, AJoinThatCannotLeaveSaysThatItsPlaceMayRemain) {
+  node_.acquire.Set([](size_t number, const auto&, auto&) {
+    return grpc::Status(number == 0 ? grpc::UNKNOWN : grpc::PERMISSION_DENIED, "scripted; nothing was done");
+  });
+  const std::string message = MessageOf(client_.locks().Join("l", absl::Hours(1), "", kPatient).status());
+  EXPECT_THAT(message, HasSubstr("may be in the lock's queue until it expires in 1h"));
+  EXPECT_THAT(message, testing::Not(HasSubstr("nothing was done")));
+}
+
 TEST_F(SingleNodeTest, AwaitPollsWithTheTokenAndKeepsItsPlace) {
   node_.acquire.Set([](size_t number, const auto&, auto& response) {
     if (number == 1) return grpc::Status(grpc::UNAVAILABLE, "stopping");

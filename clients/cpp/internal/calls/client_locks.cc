@@ -13,6 +13,7 @@
 #include "clients/cpp/internal/calls/request_wire.h"
 #include "clients/cpp/lease_api.h"
 #include "kvstore/keyspace/limits.h"
+#include "proto/rpc_status.h"
 #include "troupe/kv/v1/coordination.grpc.pb.h"
 
 namespace troupe {
@@ -297,8 +298,9 @@ absl::StatusOr<LockApi::Place> ClientLocks::Join(std::string_view name, absl::Du
   const auto leave = [&](const absl::Status& error) {
     const absl::Status left = LeaveUnansweredJoin(calls_, request, timeout);
     if (left.ok()) return error;
-    return WithMessage(error, absl::StrCat(error.message(), "; a lease may be in the lock's queue until it expires in ",
-                                           absl::FormatDuration(ttl)));
+    return WithMessage(error,
+                       absl::StrCat(CauseOfRefusal(error), "; a lease may be in the lock's queue until it expires in ",
+                                    absl::FormatDuration(ttl)));
   };
   const absl::StatusOr<LeaseApi::Lease> lease = ClientLeases(calls_, ids_).GrantBy(join, timeout, leave);
   if (!lease.ok()) return lease.status();

@@ -82,8 +82,9 @@ class LockApi {
   virtual absl::StatusOr<Attempt> TryLock(std::string_view name, uint64_t lease, std::string_view value = {},
                                           absl::Duration timeout = KvApi::kTimeout) = 0;
 
-  // Grants a lease and puts it into the queue, in one write, and does not wait. Before it fails it revokes the lease,
-  // which can take another `timeout`. If that fails too, the error says so, and the place ends after the TTL.
+  // Grants a lease and puts it into the queue, in one write, and does not wait. If the write's outcome is unknown, it
+  // revokes the lease before it fails, which can take another `timeout`. If that fails too, the error says so, and the
+  // place ends after the TTL. So does the place of an answer that took longer than the TTL and could not be renewed.
   virtual absl::StatusOr<Place> Join(std::string_view name, absl::Duration ttl, std::string_view value = {},
                                      absl::Duration timeout = KvApi::kTimeout) = 0;
   // Waits as Lock does, but writes nothing: after a failure, the place remains until its lease is revoked or expires.

@@ -124,12 +124,22 @@ std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const R
   return requests;
 }
 
+// A decommission ends when the map removes the node. Gossip follows seconds later, once the node has stopped.
+std::vector<swim::Member> MembersAfterRemovals(Cluster& cluster, const ClusterMap& map) {
+  std::vector<swim::Member> members = cluster.Members();
+  for (swim::Member& member : members) {
+    const ClusterMap::Node* placed = map.Find(member.node.id);
+    if (placed != nullptr && placed->removed()) member.state = swim::State::kLeft;
+  }
+  return members;
+}
+
 // Gossip does not outlast a restart, so only the map knows a node that has been down since `started`.
 std::vector<swim::Member> MembersWithMissingNodes(Cluster& cluster, const Routes& routes, Instant started) {
   const auto name_of = [](const swim::Member& member) { return member.node.name; };
   const std::vector<std::string> missing = routes.UnknownNodes();
-  std::vector<swim::Member> members = cluster.Members();
   const std::shared_ptr<const ClusterMap> map = routes.shared_map();
+  std::vector<swim::Member> members = MembersAfterRemovals(cluster, *map);
   for (const ClusterMap::Node& node : map->nodes) {
     if (std::ranges::count(missing, node.name) == 0 || !map->HasReplicas(node)) continue;
     if (std::ranges::count(members, node.name, name_of) > 0) continue;
@@ -326,7 +336,7 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
     status.set_history_bytes(status.history_bytes() + snapshot.conditions.SizeOf(shard).history_bytes);
   }
   *status.mutable_node() = DescribeSelf(cluster_, facts_);
-  for (const swim::Member& member : cluster_.Members()) {
+  for (const swim::Member& member : MembersAfterRemovals(cluster_, snapshot.map)) {
     if (member.state == swim::State::kLeft) continue;
     status.set_nodes(status.nodes() + 1);
     const bool alive = member.state == swim::State::kAlive && !IsSilent(snapshot, member.node);

@@ -26,6 +26,8 @@ class LeavingTest(node.NodeTest):
         self.troupe(n1, "set", "a", "kept")
         n2 = self.start_node("--join=" + n1.address, name="n2")
         self.troupe(n2, "decommission", "n1")
+        self.assertEqual(n2.members()["n1"], "LEFT")
+        self.assertIn("1 node, 1 alive", self.troupe(n2, "status"))
         self.assertEqual(n1.wait(), 0)
         self.assertIn("n1 was decommissioned and has left the cluster", n1.log())
         self.assert_left(n2, "n1")

@@ -33,11 +33,7 @@ class Samples(NamedTuple):
         return servers, statistics.median(each.client_cpu / each.items for each in self.large)
 
     def growth(self) -> float:
-        """The CPU time of the large input over that of the small one, in all rounds together.
-
-        A flush or a garbage collection falls into every long run and into few short ones, so the least or the median of
-        the short ones would leave out their share of it.
-        """
+        """The CPU time of the large input over that of the small one, in all rounds together."""
         small, large = (sum(each.server_cpu + each.client_cpu for each in runs) for runs in self)
         return large / small
 

@@ -2,12 +2,14 @@
 
 import itertools
 import signal
+import statistics
 import time
 from collections.abc import Sequence
 
 from .clients import GO_CLIENTS, Client, peer_of
 from .jobs import Interface, Job, Output, Script, WrongResult
 from .results import Row, Sample, Samples
+from .systems import System
 from .testbed import Testbed, is_installed
 from .workloads import STOCK, STOCK_KEYS, Workload, keys_of, write_all
 
@@ -15,10 +17,26 @@ DEADLINE_SECONDS = 120
 
 
 def run_untimed(interface: Interface, script: Script, output: Output) -> None:
+    if not script:
+        return
     interface.load([script])
     interface.play()
     interface.flush(output)
     output.check(script)
+
+
+def run_timed(interface: Interface, system: System, job: Job, output: Output) -> Sample:
+    run_untimed(interface, job.setup, output)
+    interface.load(job.scripts)
+    servers_before, client_before, began = system.cpu_seconds(), interface.cpu_seconds(), time.perf_counter()
+    interface.play()
+    seconds = time.perf_counter() - began
+    sample = Sample(job.items, seconds, system.cpu_seconds() - servers_before, interface.cpu_seconds() - client_before)
+    interface.flush(output)
+    for script in job.scripts:
+        output.check(script)
+    run_untimed(interface, job.teardown, output)
+    return sample
 
 
 def give_up(*_: object) -> None:
@@ -43,8 +61,10 @@ class Runner:
             # This run warms up. Node.js needs more of that, because it compiles the code that is used most.
             self._sample(workload, client, size if client.name == "typescript" else size // 10)
         for _ in range(self._rounds):
+            # Followers apply the last writes after the reply. Of ten runs in a row, most of that work falls into the
+            # next run. Ten also meet as many flushes and garbage collections as the large run.
             for (client, size), each in samples.items():
-                each.small.append(self._sample(workload, client, size // 10))
+                each.small.append(self._sample(workload, client, size // 10, runs=10))
             for (client, size), each in samples.items():
                 each.large.append(self._sample(workload, client, size))
         return [
@@ -60,13 +80,13 @@ class Runner:
         size = workload.cli_size if interface.name == "cli" and workload.cli_size else workload.size
         return max(size // self._divisor, 10)
 
-    def _sample(self, workload: Workload, client: Client, size: int) -> Sample:
+    def _sample(self, workload: Workload, client: Client, size: int, runs: int = 1) -> Sample:
         signal.alarm(DEADLINE_SECONDS)
         try:
             if workload.reads_stock and client.system not in self._stocked:
                 self._stocked.add(client.system)
                 self._stock(self._testbed.interface(GO_CLIENTS[client.system]))
-            return self._run(workload.make(f"job{next(self._job_numbers)}", size), client)
+            return self._run([workload.make(f"job{next(self._job_numbers)}", size) for _ in range(runs)], client)
         except WrongResult as error:
             raise WrongResult(f"{workload.name} through {client.name}: {error}") from None
         finally:
@@ -76,26 +96,14 @@ class Runner:
         for step in write_all(keys_of(STOCK, STOCK_KEYS // self._divisor)):
             run_untimed(helper, [step], Output())
 
-    def _run(self, job: Job, client: Client) -> Sample:
+    def _run(self, jobs: Sequence[Job], client: Client) -> Sample:
+        """Runs the jobs in a row, and returns their mean."""
         system, interface = self._testbed.system(client.system), self._testbed.interface(client)
         helper, output = self._testbed.interface(GO_CLIENTS[client.system]), Output()
-        for each, script in ((helper, job.prepare), (interface, job.setup)):
-            if script:
-                run_untimed(each, script, output)
-
-        interface.load(job.scripts)
-        servers_before, client_before, began = system.cpu_seconds(), interface.cpu_seconds(), time.perf_counter()
-        interface.play()
-        seconds = time.perf_counter() - began
-        sample = Sample(
-            job.items, seconds, system.cpu_seconds() - servers_before, interface.cpu_seconds() - client_before
-        )
-        interface.flush(output)
-
-        for script in job.scripts:
-            output.check(script)
-        for each, script in ((interface, job.teardown), (helper, job.verify)):
-            if script:
-                run_untimed(each, script, output)
-        job.check(output)
-        return sample
+        for job in jobs:
+            run_untimed(helper, job.prepare, output)
+        samples = [run_timed(interface, system, job, output) for job in jobs]
+        for job in jobs:
+            run_untimed(helper, job.verify, output)
+            job.check(output)
+        return Sample(*map(statistics.mean, zip(*samples, strict=True)))

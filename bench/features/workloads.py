@@ -291,28 +291,30 @@ class Workload(NamedTuple):
     reads_stock: bool = False
 
 
+# The small input gives each caller at least three turns. First turns all begin together, and share their log writes
+# more than later ones, so they cost up to 40% less.
 SMALL_REQUESTS = [
     Workload("get", "Get, one caller", partial(gets, 1), 300, "etcd", cli_size=10, reads_stock=True),
     Workload("get_64", "Get, 64 callers", partial(gets, 64), 3200, "etcd", reads_stock=True),
     Workload("set", "Set, one caller", partial(sets, 1), 200, "etcd", cli_size=10),
     Workload("set_64", "Set, 64 callers", partial(sets, 64), 1920, "etcd"),
-    Workload("txn", "Create two keys in a transaction, 64 callers", transactions, 640, "etcd"),
+    Workload("txn", "Create two keys in a transaction, 64 callers", transactions, 1920, "etcd"),
     Workload("lease", "Grant a lease, attach a key, revoke", leases, 50, "etcd"),
     Workload("lock", "Take and release a lock", partial(locks, 1, 1), 100, "etcd"),
-    Workload("lock_32", "Take and release 32 locks, 32 callers", partial(locks, 32, 32), 640, "etcd"),
+    Workload("lock_32", "Take and release 32 locks, 32 callers", partial(locks, 32, 32), 960, "etcd"),
     Workload("lock_lease", "Take and release a lock under one lease", locks_under_one_lease, 100, "etcd"),
     Workload("lock_command", "Run `true` under a lock", locked_commands, 10, "etcd"),
     Workload("ask", "Ask a durable actor, one caller", partial(asks, 1), 200, cli_size=10),
-    Workload("ask_64", "Ask durable actors, 64 callers", partial(asks, 64), 1280),
-    Workload("host", "Host and ask durable actors, 64 callers", hosted_asks, 1280),
-    Workload("workflow", "Host and run workflows of three steps, 16 callers", workflows, 160),
+    Workload("ask_64", "Ask durable actors, 64 callers", partial(asks, 64), 1920),
+    Workload("host", "Host and ask durable actors, 64 callers", hosted_asks, 1920),
+    Workload("workflow", "Host and run workflows of three steps, 16 callers", workflows, 480),
     Workload("pubsub", "Publish to one subscriber, in batches of 100", pubsub, 3000, "nats"),
-    Workload("append", "Append to a topic, 64 callers", appends, 1280, "nats"),
+    Workload("append", "Append to a topic, 64 callers", appends, 1920, "nats"),
     Workload("consume", "Consume a topic", consuming, 3000, "nats"),
     Workload("tasks", "Submit and run tasks, in batches of 100", tasks, 2000),
     Workload("state_get", "Read a state pool, one caller", state_gets, 200, cli_size=10),
-    Workload("state_update", "Update a state pool, 64 callers", state_updates, 1280),
-    Workload("lock_queue", "Take and release one lock, 8 callers", partial(locks, 8, 1), 80, "etcd"),
+    Workload("state_update", "Update a state pool, 64 callers", state_updates, 1920),
+    Workload("lock_queue", "Take and release one lock, 8 callers", partial(locks, 8, 1), 240, "etcd"),
     Workload("watch", "Open a watch, get one event, close", short_watches, 50, "etcd"),
 ]
 MANY_KEYS = [

@@ -129,7 +129,9 @@ std::vector<swim::Member> MembersAfterRemovals(Cluster& cluster, const ClusterMa
   std::vector<swim::Member> members = cluster.Members();
   for (swim::Member& member : members) {
     const ClusterMap::Node* placed = map.Find(member.node.id);
-    if (placed != nullptr && placed->removed()) member.state = swim::State::kLeft;
+    // The former directory of a replaced node is removed too, but its name is still a member's.
+    const auto keeps_name = [&](const ClusterMap::Node& node) { return node.name == placed->name && !node.removed(); };
+    if (placed != nullptr && std::ranges::none_of(map.nodes, keeps_name)) member.state = swim::State::kLeft;
   }
   return members;
 }
